@@ -62,8 +62,8 @@ class MailServer(ThreadingTCPServer):
 
     def __init__(self, address: str, folder: Path) -> None:
         super().__init__((address, 0), _MailHandler)
-        authority = certificates.authority("mail", datetime.now(UTC))
-        identity = certificates.certified(authority, (address,), datetime.now(UTC)).identity
+        authority = certificates.create_ca("mail", datetime.now(UTC))
+        identity = certificates.issue_certificate(authority, (address,), datetime.now(UTC)).identity
         for name, content in (("ca.pem", authority.certificate), ("key.pem", "".join(identity)), ("pw", MAIL_PASSWORD)):
             (folder / f"mail-{name}").touch(0o600)
             (folder / f"mail-{name}").write_text(content)

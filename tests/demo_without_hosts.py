@@ -32,7 +32,7 @@ def up(folder: Path) -> None:
 
     print("\n$ mesosctl dev --detach", flush=True)
     _output_of("dev", "--detach")  # its advice would not find the demo's own state
-    cluster = dev.recorded()
+    cluster = dev.read_cluster_record()
     assert cluster
     marathon = cluster.urls["marathon"]
     app.write_text(_output_of("example", "web"))

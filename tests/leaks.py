@@ -22,7 +22,7 @@ from urllib.parse import quote, quote_plus
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.model.state import ClusterState, read_lines_or_empty
 from mesosctl.model.vault import METRICS, NAMES, Vault, agent_principal
 from mesosctl.security import vault
 
@@ -52,7 +52,9 @@ def secrets_of(state_folder: Path, *given: str) -> dict[str, str]:
     """The secrets in a cluster's state folder and the given ones, by a name that can be shown."""
     state = ClusterState(state_folder)
     secrets = {f"given secret {number}": secret for number, secret in enumerate(given, 1)}
-    secrets |= {f"key {number} of apps' secrets": key for number, key in enumerate(lines_of(state.secret_keys), 1)}
+    secrets |= {
+        f"key {number} of apps' secrets": key for number, key in enumerate(read_lines_or_empty(state.secret_keys), 1)
+    }
     for path in (state.operator_key, state.node_key):
         if path.exists():
             secrets |= _private_lines(path.name, path.read_text())
@@ -68,7 +70,7 @@ def _of_vault(stored: Vault) -> dict[str, str]:
     for index, generation in enumerate(stored.generations):
         passwords = {**generation.passwords, "ZooKeeper": generation.zookeeper, "seed": generation.seed}
         for principal in (METRICS, NAMES, *agents, *stored.holders):
-            passwords[principal] = stored.derived_passwords(principal)[index]
+            passwords[principal] = stored.derive_passwords(principal)[index]
         secrets |= {f"password of {name}, generation {index}": password for name, password in passwords.items()}
         if generation.authority.key:
             secrets |= _private_lines(f"authority {index}", generation.authority.key)

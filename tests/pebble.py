@@ -23,8 +23,8 @@ class Pebble:
         self.folder, self.address = folder, address
         self.port, self.management_port, self.dns_port, self.dns_management_port = (free_port("") for _ in range(4))
         self.directory = f"https://{address}:{self.port}/dir"
-        authority = certificates.authority("pebble", datetime.now(UTC))
-        identity = certificates.certified(authority, (address,), datetime.now(UTC)).identity
+        authority = certificates.create_ca("pebble", datetime.now(UTC))
+        identity = certificates.issue_certificate(authority, (address,), datetime.now(UTC)).identity
         self.https_authority = authority.certificate
         (folder / "pebble.pem").write_text("".join(identity))
 

@@ -9,7 +9,7 @@ from urllib.parse import parse_qs, urlsplit
 import msgspec
 
 from mesosctl.shared.marathon_model.answers.serving import IngressReport, RouteRevision, route_key
-from mesosctl.shared.marathon_model.ingress import Upstream, exposure
+from mesosctl.shared.marathon_model.ingress import Upstream, compute_exposure
 
 _WAIT_SECONDS = 5
 
@@ -32,7 +32,7 @@ class StandInMarathon(ThreadingHTTPServer):
         """`ports_of_tasks`: for each task, its port, which serves all ports of the app; or its address."""
         addresses = [port if isinstance(port, tuple) else (host, port) for port in ports_of_tasks]
         upstreams = tuple(Upstream(f"{app.id}.{address}:{port}", address, port) for address, port in addresses)
-        for route in exposure(app).routes:
+        for route in compute_exposure(app).routes:
             key = route_key(app.id, route.index)
             self._routes[key] = msgspec.structs.replace(route, upstreams=upstreams)
             self._revisions[key] = RouteRevision(str(hash(route)), str(hash(upstreams)), probed=True)

@@ -35,8 +35,8 @@ from mesosctl.distribution.debian import Release
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.lab import ImageKind
 from mesosctl.lab.docker import INSTALL, DockerEngine
-from mesosctl.lab.image import ensure
-from mesosctl.lab.state import locked
+from mesosctl.lab.image import ensure_debian_image
+from mesosctl.lab.state import hold_machine_lock
 
 FILES = Path(__file__).resolve().parent / "image"
 BOXES = Path(__file__).resolve().parents[1] / "build"
@@ -64,8 +64,8 @@ def docker_image(docker: DockerEngine, release: Release = Release.BOOKWORM) -> N
 
 def with_vagrants_user(docker: DockerEngine, kind: ImageKind, release: Release, tag: str) -> None:
     """Make the image `tag`: one of the lab's images, with the user that Vagrant logs in as."""
-    with locked("labs", lambda: tell("waiting for a lab to come up")):
-        build(docker, "docker", tag, ensure(docker, kind, tell, release))
+    with hold_machine_lock("labs", lambda: tell("waiting for a lab to come up")):
+        build(docker, "docker", tag, ensure_debian_image(docker, kind, tell, release))
 
 
 def box_file(release: Release) -> Path:

@@ -32,7 +32,7 @@ from mesosctl.ansible import internals
 from mesosctl.ansible.components import FOR_ANY_HOST, Done, HostComponents, Part, Request
 from mesosctl.ansible.connection import BorrowedConnection
 from mesosctl.ansible.failures import as_task_failure
-from mesosctl.ansible.playbook import Playbook, run_memory
+from mesosctl.ansible.playbook import Playbook, open_run_memory
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model.report import Result, Status
 from mesosctl.resources.program import Mode
@@ -69,7 +69,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         task_vars = task_vars or {}
         with as_task_failure():
             playbook = Playbook(self, task_vars, arguments["inventory"])
-            memory, shows_diff = run_memory(), internals.is_diff_mode(self)
+            memory, shows_diff = open_run_memory(), internals.is_diff_mode(self)
             self._require_lockstep(arguments, task_vars)
             applied = self._apply(playbook, arguments, task_vars)
 
@@ -81,9 +81,9 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             return {**result, "changed": False}
 
         result["changed"] = bool(changed)
-        result["resources"] = [_told(change) for change in changed]
+        result["resources"] = [_describe_change(change) for change in changed]
         if shows_diff:
-            result["diff"] = [{"prepared": _diff(change)} for change in changed]
+            result["diff"] = [{"prepared": _format_diff(change)} for change in changed]
         return result
 
     def _require_lockstep(self, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> None:
@@ -98,7 +98,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
     def _apply(self, playbook: Playbook, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> Done:
         """Apply the requested components to the task's host, or remove the services of the roles that it has lost."""
-        name, request = task_vars["inventory_hostname"], self._request(arguments)
+        name, request = task_vars["inventory_hostname"], self._build_request(arguments)
         connection = BorrowedConnection(self)
         components = HostComponents(
             gate=playbook.gate,
@@ -108,10 +108,10 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         )
 
         if not playbook.is_member(name):
-            return _outside(components, request, playbook, task_vars)
+            return _apply_to_non_member(components, request, playbook, task_vars)
         return components.remove_lost_roles(request) if arguments["lost_roles"] else components.apply(request)
 
-    def _request(self, arguments: Mapping[str, Any]) -> Request:
+    def _build_request(self, arguments: Mapping[str, Any]) -> Request:
         """Translate the task's arguments, its check mode and its diff mode into a `Request`."""
         only_looks = arguments["look"]
         writes = not (internals.is_check_mode(self) or only_looks)
@@ -128,7 +128,9 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         )
 
 
-def _outside(components: HostComponents, request: Request, playbook: Playbook, task_vars: Mapping[str, Any]) -> Done:
+def _apply_to_non_member(
+    components: HostComponents, request: Request, playbook: Playbook, task_vars: Mapping[str, Any]
+) -> Done:
     """Handle a task on a host that is not a member of the cluster.
 
     A former member can have the cluster's firewall rules cleaned up. Any host can get the components of `FOR_ANY_HOST`.
@@ -137,7 +139,7 @@ def _outside(components: HostComponents, request: Request, playbook: Playbook, t
     name, gate = task_vars["inventory_hostname"], playbook.gate
 
     if set(request.components) <= {"firewall_cleanup"}:
-        admission = gate.admission()
+        admission = gate.get_admission()
         for former in admission.former.values():
             if playbook.ansible_name(admission.cluster, former) == name:
                 return replace(components, name=former.name).clean_up(request, former)
@@ -150,20 +152,20 @@ def _outside(components: HostComponents, request: Request, playbook: Playbook, t
 
     if any(map(playbook.is_member, task_vars["ansible_play_hosts_all"])):
         # If the safety checks refuse, the play must end for all its hosts, including this one.
-        gate.admission()
-    cluster = playbook.cluster(outsider=name)
+        gate.get_admission()
+    cluster = playbook.load_cluster(outsider=name)
     if not cluster.has_host(components.name):
         fix = "use the same host names, or set mesosctl_host.name for each"
         raise MesosctlError(f"the inventory has no host {components.name}", where=str(cluster.path), fix=fix)
     return components.apply_outside(request, cluster)
 
 
-def _diff(result: Result) -> str:
+def _format_diff(result: Result) -> str:
     """Return the text that Ansible prints for a change with `--diff`. It ends with a newline, as Ansible adds none."""
     if result.diff.startswith("--- "):
         return f"{result.diff}\n"
-    return f"{_told(replace(result, message=result.diff or result.message))}\n"
+    return f"{_describe_change(replace(result, message=result.diff or result.message))}\n"
 
 
-def _told(result: Result) -> str:
+def _describe_change(result: Result) -> str:
     return f"{result.resource}: {result.message}" if result.message else result.resource

@@ -15,26 +15,26 @@ from mesosctl.model import Cluster, Host, Role, SharedLogin
 from mesosctl.tasks.earlier_releases import shared_login
 
 
-def as_found(cluster: Cluster, host: Host, facts: Facts) -> Cluster:
+def keep_shared_login_if_needed(cluster: Cluster, host: Host, facts: Facts) -> Cluster:
     """Return the cluster, changed so that this host's agent keeps the shared credential if it still has to.
 
     It has to if it uses that credential now, and a master has no marker file yet.
     """
     if facts.mesos.logins.uses_shared and not all(
-        _mark(cluster, master).exists() for master in cluster.with_role(Role.MASTER)
+        _marker_path(cluster, master).exists() for master in cluster.with_role(Role.MASTER)
     ):
         return replace(cluster, shared_login=SharedLogin(agents=frozenset({host.name})))
     return cluster
 
 
-def note_master(cluster: Cluster, host: Host, facts: Facts) -> None:
+def mark_master_updated(cluster: Cluster, host: Host, facts: Facts) -> None:
     """Create a master's marker file if it is set up for the agents' own credentials.
 
     Only a master that still accepts the shared credential needs the marker.
     """
     if facts.mesos.logins.accepts_shared and shared_login.knows_logins(facts):
-        _mark(cluster, host).touch(mode=0o600)
+        _marker_path(cluster, host).touch(mode=0o600)
 
 
-def _mark(cluster: Cluster, master: Host) -> Path:
+def _marker_path(cluster: Cluster, master: Host) -> Path:
     return cluster.state_dir / f"ansible-logins-{master.name}"

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from mesosctl.ansible import variables
-from mesosctl.inventory.exported import lost_hosts_setting
+from mesosctl.inventory.exported import format_lost_hosts_setting
 from mesosctl.model import Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.context import ClusterReader
@@ -31,25 +31,25 @@ _WITH_BOOTSTRAP = (
 )
 
 
-def refusals(context: ClusterReader, survey: SurveyedRun) -> Iterator[Problem]:
+def find_refusals(context: ClusterReader, survey: SurveyedRun) -> Iterator[Problem]:
     """Yield a refusal for each pending change that a playbook must not make."""
-    yield from _several_members(survey)
-    yield from _other_principal(context)
-    yield from _forgotten_lost_hosts(survey)
+    yield from _check_zookeeper_members(survey)
+    yield from _check_marathon_principal(context)
+    yield from _check_lost_hosts(survey)
 
 
-def _several_members(survey: SurveyedRun) -> Iterator[Problem]:
+def _check_zookeeper_members(survey: SurveyedRun) -> Iterator[Problem]:
     """Yield a refusal if several members of the ZooKeeper ensemble would change.
 
     The usual safety checks have looked only at the first change, since `bootstrap` makes them one by one. The roles
     would make them all at once.
     """
     if survey.changes_members:
-        for problem in zookeeper_members.refusals(survey.cluster, survey.ensembles):
+        for problem in zookeeper_members.find_refusals(survey.cluster, survey.ensembles):
             yield replace(problem, fix=f"{_WITH_BOOTSTRAP}. Or change one server in each run")
 
 
-def _other_principal(context: ClusterReader) -> Iterator[Problem]:
+def _check_marathon_principal(context: ClusterReader) -> Iterator[Problem]:
     """Yield a refusal if Marathon's principal would change while masters run that do not support such a change."""
     cluster, facts = context.cluster, context.facts
     marathons = tuple(host.name for host in context.limit.hosts if host.has(Role.MARATHON))
@@ -57,12 +57,12 @@ def _other_principal(context: ClusterReader) -> Iterator[Problem]:
     if cluster.can(Capability.CHANGE_PRINCIPAL) or not (marathons and is_running):
         return
 
-    if principal.former(cluster, facts) is not None:
+    if principal.find_former_principal(cluster, facts) is not None:
         what = "Marathon would get another principal, and Apache's masters would refuse it until all agents restart"
         yield Problem(NEEDS_BOOTSTRAP, marathons, what, _WITH_BOOTSTRAP, may_be_accepted=True)
 
 
-def _forgotten_lost_hosts(survey: SurveyedRun) -> Iterator[Problem]:
+def _check_lost_hosts(survey: SurveyedRun) -> Iterator[Problem]:
     """Yield a refusal if the cluster blocks lost hosts that Ansible's variables do not list."""
     cluster = survey.cluster
     if cluster.path.name != variables.SETTINGS:
@@ -72,6 +72,6 @@ def _forgotten_lost_hosts(survey: SurveyedRun) -> Iterator[Problem]:
     blocked = {address for facts in survey.facts.values() for address in facts.record.lost_hosts}
     if forgotten := sorted(blocked - set(cluster.lost_hosts)):
         what = f"the cluster blocks {', '.join(forgotten)} as permanently lost, and this playbook would lift that block"
-        setting = lost_hosts_setting((*cluster.lost_hosts, *forgotten))
+        setting = format_lost_hosts_setting((*cluster.lost_hosts, *forgotten))
         fix = f"set {setting}, and keep lost hosts out of the groups. Lift the block only after a reinstall or a reset"
         yield Problem(LOST_HOSTS, (), what, fix, may_be_accepted=True)

@@ -40,7 +40,7 @@ from mesosctl.resources.types import Command, Resource, Service, is_shared
 from mesosctl.settings.mask import Mask
 from mesosctl.support.text import host_list
 from mesosctl.tasks import Effect, safety_checks
-from mesosctl.tasks.components import removing_lost_roles
+from mesosctl.tasks.components import list_removal_modules
 from mesosctl.tasks.identity import SERVERS
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.service import AGENT
@@ -52,7 +52,7 @@ from mesosctl.templates.filters import sh
 
 LOCK_SECONDS = 1800
 """How long the lock on a host lasts if the playbook dies without releasing it."""
-FOR_ANY_HOST = frozenset({*tasks.stage("prepare").components, "socat"})
+FOR_ANY_HOST = frozenset({*tasks.get_stage("prepare").components, "socat"})
 """The components that a host outside the cluster may get. They give nobody access, and do not make it a member."""
 
 Put = Callable[[Path, str], None]
@@ -83,19 +83,19 @@ class Part:
     requests_restart: bool = False
     """Whether to apply nothing, and only mark the services on the host as needing a restart, as a changed file does."""
 
-    def of(self, resources: Sequence[Resource]) -> list[Resource]:
+    def select_resources(self, resources: Sequence[Resource]) -> list[Resource]:
         """Return the selected resources, with their services adjusted to this part's options."""
         chosen = [item for item in resources if self.shared is None or is_shared(item) is self.shared]
         if self.requests_restart:
-            return [_restart_request(item.name) for item in chosen if isinstance(item, Service)]
-        return [self._service(item) if isinstance(item, Service) else item for item in chosen]
+            return [_make_restart_request(item.name) for item in chosen if isinstance(item, Service)]
+        return [self._adjust_service(item) if isinstance(item, Service) else item for item in chosen]
 
-    def _service(self, item: Service) -> Service:
+    def _adjust_service(self, item: Service) -> Service:
         start = item.start or (self.start and not item.only_if_installed)
         return replace(item, start=start, ready=item.ready if self.wait else "")
 
 
-def _restart_request(service: str) -> Command:
+def _make_restart_request(service: str) -> Command:
     """Return a resource that does nothing but mark a service as needing a restart."""
     is_noted = f"[ -e {sh(f'{STATE_DIR}/dirty/{service}')} ]"
     return Command(name=f"request to restart {service}", check=is_noted, apply="true", notify=(service,))
@@ -126,44 +126,44 @@ class HostComponents:
 
         If another run has changed the record since the survey, the safety checks are repeated first.
         """
-        admission, facts = self._judged()
+        admission, facts = self._get_admission_and_facts()
         host = admission.cluster.host(self.name)
-        has_record = record.configures(request.components) and self._gets_record(admission, host)
-        if has_record and request.mode.write and not _keep_record(admission):
-            self.gate.admission(instead_of=admission)
+        has_record = record.configures(request.components) and self._may_get_record(admission, host)
+        if has_record and request.mode.write and not _cache_next_record(admission):
+            self.gate.get_admission(instead_of=admission)
             return self.apply(request)
 
-        cluster = self._for_components(admission, request.components, host)
-        cluster = agent_logins.as_found(cluster, host, facts)
+        cluster = self._prepare_cluster(admission, request.components, host)
+        cluster = agent_logins.keep_shared_login_if_needed(cluster, host, facts)
         if "ssh_keys" in request.components:
-            cluster = host_keys.completed(cluster, self._host_keys(admission), self.execute)
+            cluster = host_keys.fill_in_keys(cluster, self._read_unknown_host_keys(admission), self.execute)
 
         declared: list[Resource] = []
         if has_record and admission.next_record:
             cluster = replace(cluster, record=admission.next_record)
             declared += revision.resources(cluster, admission.next_record, host, facts, configures=True)
-        declared += _resources(request.components, cluster, self.name, facts)
+        declared += _collect_resources(request.components, cluster, self.name, facts)
 
         if request.part.start and "mesos_agent_service" in request.components:
             request = replace(request, part=replace(request.part, start=self._may_start(admission, host, facts)))
 
-        applied = self._run(request, cluster, facts, package_removals.permitted(declared, facts))
+        applied = self._run(request, cluster, facts, package_removals.allow_predicted_removals(declared, facts))
         self._note_progress(request, admission, host, facts)
         return applied
 
     def remove_lost_roles(self, request: Request) -> Done:
         """Remove the services of the roles that a host of the cluster does not have."""
-        host = self.gate.admission().cluster.host(self.name)
-        return self.apply(replace(request, components=removing_lost_roles(host)))
+        host = self.gate.get_admission().cluster.host(self.name)
+        return self.apply(replace(request, components=list_removal_modules(host)))
 
     def clean_up(self, request: Request, former: Host) -> Done:
         """Remove the cluster's services from a host that has left it. Without components, remove all of them."""
-        cluster = self.gate.admission().cluster
+        cluster = self.gate.get_admission().cluster
         cluster = replace(cluster, hosts=(*cluster.hosts, former))
         facts = gather(cluster, former, self.execute)
 
-        names = request.components or removing_lost_roles(former)
-        declared = _resources(names, cluster, former.name, facts)
+        names = request.components or list_removal_modules(former)
+        declared = _collect_resources(names, cluster, former.name, facts)
         return self._run(request, cluster, facts, declared)
 
     def apply_outside(self, request: Request, cluster: Cluster) -> Done:
@@ -176,15 +176,15 @@ class HostComponents:
 
         # This host gets no certificates, so it does not matter which it already has.
         accepted = Accepted(self.gate.accepted, waived=(authority.CLUSTER_SECURED,))
-        checks = safety_checks.protecting({(name, Effect.INSTALL) for name in request.components if name != "socat"})
+        checks = safety_checks.select_checks({(name, Effect.INSTALL) for name in request.components if name != "socat"})
         survey = SurveyedRun(cluster=cluster, hosts=[host], facts={host.name: facts})
         with advice_for_ansible():
-            refuse(identity.refusals(cluster, survey.facts, accepted))
-            refuse(safety_checks.judge(checks, survey), accepted)
+            refuse(identity.find_refusals(cluster, survey.facts, accepted))
+            refuse(safety_checks.run_checks(checks, survey), accepted)
         if "proxy" in request.components:
             self.gate.memory.once("trial of the proxy", lambda: self._try_proxy(survey))
 
-        return self._run(request, cluster, facts, _resources(request.components, cluster, host.name, facts))
+        return self._run(request, cluster, facts, _collect_resources(request.components, cluster, host.name, facts))
 
     def _try_proxy(self, survey: SurveyedRun) -> bool:
         """Test the proxy from this host, and raise MesosctlError if it is refused. Return True, for `RunMemory.once`.
@@ -192,30 +192,30 @@ class HostComponents:
         Only one host makes the test, because each attempt with a wrong password brings the account closer to being
         locked.
         """
-        context = self.gate.context(survey.cluster, survey.hosts)
+        context = self.gate.make_context(survey.cluster, survey.hosts)
         context.survey.facts.update(survey.facts)
         with advice_for_ansible():
             proxy_gate.try_changed_settings(context)
-        proxy.review(context, overrides=False)
+        proxy.print_proxy_warnings(context, overrides=False)
         return True
 
-    def _judged(self) -> tuple[Admission, Facts]:
+    def _get_admission_and_facts(self) -> tuple[Admission, Facts]:
         """Return the admission and the host's current facts. Earlier tasks may have changed the host since the survey.
 
         The safety checks are repeated if the host did not answer the survey, or if another run has changed the cluster
         since.
         """
-        admission = self.gate.admission()
+        admission = self.gate.get_admission()
         facts = gather(admission.cluster, admission.cluster.host(self.name), self.execute)
 
         was_unreachable = self.name not in admission.packages
         if was_unreachable or _is_overtaken(admission, facts):
-            admission = self.gate.admission(instead_of=admission)
+            admission = self.gate.get_admission(instead_of=admission)
         if self.name not in admission.packages:
             raise MesosctlError("it did not answer the survey, so it was not checked", fix="run the playbook again")
         return admission, replace(facts, packages=admission.packages[self.name])
 
-    def _for_components(self, admission: Admission, names: Sequence[str], host: Host) -> Cluster:
+    def _prepare_cluster(self, admission: Admission, names: Sequence[str], host: Host) -> Cluster:
         """Return the cluster, completed with the keys and the software that the components in `names` need.
 
         The result is computed once and shared between hosts. ZooKeeper's TLS moves to its next phase only after a task
@@ -227,14 +227,14 @@ class HostComponents:
         with_next_phase = bool(memory.get("ZooKeeper is configured"))
 
         def complete() -> Cluster:
-            survey = self.gate.survey(admission)
-            with _alone(admission.cluster, self.gate.writes):
+            survey = self.gate.load_survey(admission)
+            with _lock_state_folder(admission.cluster, self.gate.writes):
                 cluster = prepare_cluster_for_run(survey, names, store=self.gate.writes)
             return _with_tls_phase(cluster, survey.all_facts, with_next_phase=with_next_phase)
 
         return memory.once(f"cluster for {list(names)} {with_next_phase}", complete)
 
-    def _gets_record(self, admission: Admission, host: Host) -> bool:
+    def _may_get_record(self, admission: Admission, host: Host) -> bool:
         """Return whether the host may be given the record, and note it if the host is a server.
 
         A server must get the record first. Otherwise the record, and the cluster's id with it, could be lost together
@@ -245,7 +245,7 @@ class HostComponents:
         surveyed = admission.cluster.record
         return bool((surveyed and surveyed.revision) or self.gate.memory.get("a server has the record"))
 
-    def _host_keys(self, admission: Admission) -> Mapping[str, str]:
+    def _read_unknown_host_keys(self, admission: Admission) -> Mapping[str, str]:
         """Return the SSH host keys of the reachable hosts whose keys mesosctl does not know, read once for all
         tasks.
         """
@@ -253,7 +253,7 @@ class HostComponents:
         def read() -> Mapping[str, str]:
             unknown = [host for host in admission.cluster.hosts if not host.host_keys]
             reached = [host for host in unknown if host.name in admission.packages]
-            return host_keys.own_keys(self.gate.context(admission.cluster, reached))
+            return host_keys.read_own_keys(self.gate.make_context(admission.cluster, reached))
 
         return self.gate.memory.within(admission.id).once("host keys", read)
 
@@ -264,13 +264,13 @@ class HostComponents:
         register.
         """
         cluster, memory = admission.cluster, self.gate.memory.within(admission.id)
-        if may_run(facts, AGENT) or not (host.has(Role.AGENT) and logins.agents_have_own(cluster)):
+        if may_run(facts, AGENT) or not (host.has(Role.AGENT) and logins.agents_have_own_credentials(cluster)):
             return True
         if facts.mesos.logins.uses_shared:
             return True
 
         left_out = [master for master in cluster.with_role(Role.MASTER) if not memory.get(f"logins of {master.name}")]
-        refusing = masters.refusing(self.gate.context(cluster, left_out), host)
+        refusing = masters.find_masters_without_login(self.gate.make_context(cluster, left_out), host)
         if refusing:
             self.gate.warn(
                 f"The agent of {host.name} was installed but not started, because these masters have no login for it "
@@ -283,7 +283,7 @@ class HostComponents:
         if "mesos" in request.components and host.has(Role.MASTER):
             self.gate.memory.within(admission.id).put(f"logins of {host.name}", True)
         if request.mode.write and "mesos_master_service" in request.components:
-            agent_logins.note_master(admission.cluster, host, facts)
+            agent_logins.mark_master_updated(admission.cluster, host, facts)
 
     def _run(self, request: Request, cluster: Cluster, facts: Facts, declared: Sequence[Resource]) -> Done:
         """Run the shell program that applies the declared resources on the host, and return its results.
@@ -291,14 +291,14 @@ class HostComponents:
         Unless it is a dry run, this uploads missing archives first, locks the host meanwhile, and writes to the audit
         log.
         """
-        resources, write = request.part.of(declared), request.mode.write
+        resources, write = request.part.select_resources(declared), request.mode.write
         program = HostProgram(
             self.name,
             resources,
             request.mode,
             mask=Mask(cluster),
             step_timeout=request.step_timeout,
-            lock=lock.host_lock(cluster, self.gate.run_id, ACTION, LOCK_SECONDS) if write else None,
+            lock=lock.make_host_lock(cluster, self.gate.run_id, ACTION, LOCK_SECONDS) if write else None,
             unlock=True,
         )
 
@@ -306,8 +306,8 @@ class HostComponents:
             if write:
                 # If a command of mesosctl is running on this machine, we would take over its locks on the hosts.
                 lock.refuse_if_locked(cluster)
-                for archive in upload.missing(resources, facts):
-                    self.put(archive.source, upload.path_of(archive))
+                for archive in upload.find_missing_archives(resources, facts):
+                    self.put(archive.source, upload.get_upload_path(archive))
             reader = program.run(self.execute)
         except MesosctlError as error:
             if write:
@@ -319,20 +319,20 @@ class HostComponents:
             self._audit(cluster, [result.resource for result in results if result.status is Status.CHANGED])
         for note in reader.notes:
             self.gate.warn(note)
-        return Done(results=results, member=rolling.member(reader))
+        return Done(results=results, member=rolling.read_member_state(reader))
 
     def _audit(self, cluster: Cluster, changed: Sequence[str], failure: str = "") -> None:
         """Write this task's changes or failure to the audit log.
 
         A task that changed nothing is logged only if it is the playbook's first entry.
         """
-        with _alone(cluster):
+        with _lock_state_folder(cluster):
             if changed or failure or not self.gate.memory.get("audited"):
-                audit.part(cluster, self.gate.run_id, self.name, Mask(cluster), changed, failure)
+                audit.record_ansible_part(cluster, self.gate.run_id, self.name, Mask(cluster), changed, failure)
                 self.gate.memory.put("audited", True)
 
 
-def _resources(names: Sequence[str], cluster: Cluster, host: str, facts: Facts) -> list[Resource]:
+def _collect_resources(names: Sequence[str], cluster: Cluster, host: str, facts: Facts) -> list[Resource]:
     """Return the resources of the named components for a host, in order."""
     return [item for name in names for item in tasks.module_of(name).resources(cluster, cluster.host(host), facts)]
 
@@ -343,16 +343,16 @@ def _is_overtaken(admission: Admission, facts: Facts) -> bool:
     return bool(stored and surveyed and stored.revision > surveyed.revision and stored != planned)
 
 
-def _keep_record(admission: Admission) -> bool:
+def _cache_next_record(admission: Admission) -> bool:
     """Cache the record's next revision on this machine, before a server gets it.
 
     Return False, and cache nothing, if another run has cached a different revision since the survey.
     """
     cluster, planned = admission.cluster, admission.next_record
-    with _alone(cluster):
+    with _lock_state_folder(cluster):
         is_overtaken = read_cached(ClusterState(cluster.state_dir)) not in (admission.cached_record, planned)
         if planned and not is_overtaken:
-            cache.keep(cluster, planned)
+            cache.store_record(cluster, planned)
     return not is_overtaken
 
 
@@ -362,12 +362,12 @@ def _with_tls_phase(cluster: Cluster, facts: Mapping[str, Facts], *, with_next_p
     Each phase needs a restart of the ensemble. A playbook restarts it once, so it advances by one phase at most.
     """
     cluster = tls.keep_current_phase(cluster, facts)
-    phases = tls.phases(cluster, facts) if with_next_phase else []
-    return tls.in_phase(cluster, phases[0]) if phases else cluster
+    phases = tls.plan_phases(cluster, facts) if with_next_phase else []
+    return tls.with_phase(cluster, phases[0]) if phases else cluster
 
 
 @contextmanager
-def _alone(cluster: Cluster, writes: bool = True) -> Iterator[None]:
+def _lock_state_folder(cluster: Cluster, writes: bool = True) -> Iterator[None]:
     """Let only one process at a time write to the cluster's state folder. Does nothing unless `writes` is set."""
     if not writes:
         yield

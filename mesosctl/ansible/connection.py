@@ -64,7 +64,7 @@ class BorrowedConnection:
         finally:
             internals.remove_remote_folder(self._action, folder)
 
-    def ansible_facts(self, variables: Mapping[str, Any]) -> Any:
+    def gather_ansible_facts(self, variables: Mapping[str, Any]) -> Any:
         """Run Ansible's `setup` module, and return its facts as plain data, or None if it returned none.
 
         The environment is left out, because it may contain the proxy's password, and facts end up in caches.

@@ -30,15 +30,15 @@ class ActionModule(internals.ConnectionlessAction):
         _, arguments = self.validate_argument_spec(argument_spec={"path": {"type": "path", "required": True}})
         path = Path(arguments["path"])
         with as_task_failure():
-            exported = self._exported(task_vars or {}, path)
+            exported = self._render_inventory(task_vars or {}, path)
             changed = self._write(path, HEAD + exported.text)
 
         warnings = list(exported.warnings)
-        if changed and (names := portable.variables_in(exported.text)):
+        if changed and (names := portable.list_secret_variables(exported.text)):
             warnings.append(f"{path} refers to its secrets. Before you use it, export {', '.join(names)}")
         return {**result, "changed": changed, "path": str(path), "warnings": warnings}
 
-    def _exported(self, task_vars: dict[str, Any], path: Path) -> variables.Exported:
+    def _render_inventory(self, task_vars: dict[str, Any], path: Path) -> variables.Exported:
         """Return the text of the inventory that will be written to `path`, with warnings."""
         playbook = Playbook(self, task_vars, "")
 
@@ -48,7 +48,7 @@ class ActionModule(internals.ConnectionlessAction):
             playbook = Playbook(self, playbook.variables_of(members[0]), "")
 
         return variables.as_inventory(
-            playbook.settings(),
+            playbook.load_settings(),
             playbook.groups,
             task_vars["hostvars"],
             Path(task_vars.get("inventory_dir") or Path.cwd()),

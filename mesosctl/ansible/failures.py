@@ -22,14 +22,14 @@ def as_task_failure() -> Iterator[None]:
     try:
         # Replace a template error first, in a step of its own. Before Ansible 2.19, a failed task also shows the
         # exception that was being handled, and that may quote a secret.
-        with values_hidden():
+        with hide_template_values():
             yield
     except MesosctlError as error:
         raise AnsibleActionFail(str(error)) from None
 
 
 @contextmanager
-def values_hidden() -> Iterator[None]:
+def hide_template_values() -> Iterator[None]:
     """Replace Ansible's error about a template with an InventoryError that quotes no values.
 
     Ansible's own message quotes the value that it cannot evaluate, and the mapping or the lines around it, even if they

@@ -19,7 +19,7 @@ from mesosctl.ansible import beyond_the_roles, masters
 from mesosctl.ansible.memory import RunMemory
 from mesosctl.engine import audit, lock, probe
 from mesosctl.engine.limit import Limit
-from mesosctl.engine.lock_holder import Holder, locked_out
+from mesosctl.engine.lock_holder import Holder, make_locked_refusal
 from mesosctl.engine.run import Options
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, PackageFacts
@@ -84,7 +84,7 @@ class Gate:
     """False in check mode."""
     parallel: int = Options().parallel
 
-    def admission(self, *, instead_of: Admission | None = None) -> Admission:
+    def get_admission(self, *, instead_of: Admission | None = None) -> Admission:
         """Return this run's admission, running the safety checks if no task has done so yet.
 
         Pass an admission as `instead_of` if it has turned out to be outdated. The checks are then repeated, unless
@@ -93,14 +93,14 @@ class Gate:
         outdated = instead_of.id if instead_of else ""
         return self.memory.once("admission", self._admit, is_outdated=lambda known: known.id == outdated)
 
-    def survey(self, admission: Admission) -> SurveyedRun:
+    def load_survey(self, admission: Admission) -> SurveyedRun:
         """Return the facts on which an admission is based. They are stored apart, as they are large and seldom
         needed.
         """
         survey: SurveyedRun = self.memory.within(admission.id).get("survey")
         return survey
 
-    def context(self, cluster: Cluster, hosts: Sequence[Host]) -> ClusterReader:
+    def make_context(self, cluster: Cluster, hosts: Sequence[Host]) -> ClusterReader:
         """Return a read-only context for querying these hosts over Ansible's connections."""
         context = ClusterReader(
             cluster=cluster,
@@ -117,22 +117,22 @@ class Gate:
         """Read the cluster and run the safety checks. A refusal is written to the audit log, except in check mode."""
         # Hosts may have different settings for one cluster, and so separate gates. Only the first may create the
         # cluster's passwords, so all gates share one lock.
-        with RunMemory(self.memory.folder).alone("gate"):
+        with RunMemory(self.memory.folder).hold_lock("gate"):
             cluster = self.read()
             try:
-                return self._judge(cluster)
+                return self._run_checks(cluster)
             except MesosctlError:
                 if self.writes:
-                    audit.part(cluster, self.run_id, CONTROL_MACHINE, Mask(cluster), (), "refused")
+                    audit.record_ansible_part(cluster, self.run_id, CONTROL_MACHINE, Mask(cluster), (), "refused")
                 raise
 
-    def _judge(self, cluster: Cluster) -> Admission:
+    def _run_checks(self, cluster: Cluster) -> Admission:
         """Survey the selected hosts, run the safety checks, and return the admission.
 
         Unless this is check mode, the cluster's secrets and record are also stored on this machine.
         """
         selected = [host for host in cluster.hosts if self.is_selected(cluster, host)]
-        context = self.context(cluster, selected)
+        context = self.make_context(cluster, selected)
         preconditions = [_report_unreached, _refuse_if_locked] if self.writes else [_report_unreached]
 
         with (
@@ -148,12 +148,12 @@ class Gate:
         self.memory.within(admission_id).put("survey", survey)
         writes = self.writes and bool(selected)
         if writes:
-            self._remember(survey.cluster, context.facts)
+            self._store_local_state(survey.cluster, context.facts)
 
         return Admission(
             id=admission_id,
             cluster=survey.cluster,
-            next_record=record.next_revision(survey.cluster, survey.all_facts, ["identity"], write=writes),
+            next_record=record.compute_next_revision(survey.cluster, survey.all_facts, ["identity"], write=writes),
             cached_record=read_cached(ClusterState(cluster.state_dir)),
             packages={name: facts.packages for name, facts in survey.facts.items()},
             former={host.name: host for host in former},
@@ -166,35 +166,37 @@ class Gate:
         another purpose by now.
         """
         cluster = context.cluster
-        candidates = [host for host in _once_recorded(cluster, context.facts) if self.is_selected(cluster, host)]
+        candidates = [host for host in _list_dropped_hosts(cluster, context.facts) if self.is_selected(cluster, host)]
         if not (candidates and cluster.record):
             return {}
 
         with context.on(*candidates).open_run(transport=context.connect(cluster)) as run:
             run.gather()
-        return {host: run.facts[host.name] for host in run.alive if _works_for(cluster.record, run.facts[host.name])}
+        return {
+            host: run.facts[host.name] for host in run.alive if _serves_cluster(cluster.record, run.facts[host.name])
+        }
 
-    def _remember(self, cluster: Cluster, facts: Mapping[str, Facts]) -> None:
+    def _store_local_state(self, cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         """Store the secrets, the record, the name and the edition of the defaults that the hosts are about to get.
 
         This happens beforehand, because Ansible does not tell an action when the playbook ends.
         """
         if cluster.vault:
             if not authority.has_secrets(cluster):
-                self.warn(about_secrets(cluster))
-            vault.keep(cluster)
+                self.warn(describe_new_secrets(cluster))
+            vault.store_vault(cluster)
 
-        cache.remember(cluster)
-        for note in filter(None, (naming.claim(cluster), edition_choice.write_to_inventory(cluster, facts))):
+        cache.store_learned(cluster)
+        for note in filter(None, (naming.persist_name(cluster), edition_choice.write_to_inventory(cluster, facts))):
             self.warn(note)
 
 
 def _check_limits_of_roles(context: ClusterReader, survey: SurveyedRun, former: Mapping[Host, Facts]) -> None:
     """Raise RefusedError for what `bootstrap` can do safely, and the tasks of a playbook cannot."""
-    refuse(beyond_the_roles.refusals(context, survey), context.accepted)
-    refuse(_of_former_agents(context, former), context.accepted)
+    refuse(beyond_the_roles.find_refusals(context, survey), context.accepted)
+    refuse(_check_former_agents(context, former), context.accepted)
     if implicit.is_possible(context):
-        refuse(edition.with_upgrade(context.cluster, context.facts), context.accepted)
+        refuse(edition.check_before_upgrade(context.cluster, context.facts), context.accepted)
 
 
 def _announce_side_effects(context: ClusterReader) -> None:
@@ -202,7 +204,7 @@ def _announce_side_effects(context: ClusterReader) -> None:
     _announce_new_members(context)
     if warning := describe_exposure(context):
         context.events.warn(warning)
-    for problem in authority.postponed(context.cluster, context.facts):
+    for problem in authority.warn_of_postponed_work(context.cluster, context.facts):
         context.events.warn(f"{problem}; {problem.fix}")
 
 
@@ -248,17 +250,17 @@ def _refuse_if_locked(context: ClusterReader) -> None:
         answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
     holders = {name: Holder.parse(text) for name, answer in answers.items() if (text := answer.first("held_by"))}
 
-    this_machine = lock.host_lock(context.cluster, "", ACTION, 0).control_machine
+    this_machine = lock.make_host_lock(context.cluster, "", ACTION, 0).control_machine
     foreign_holders = {
         name: holder
         for name, holder in holders.items()
         if holder.control_machine != this_machine and holder.expires > time.time()
     }
     if foreign_holders:
-        raise locked_out(foreign_holders, this_machine)
+        raise make_locked_refusal(foreign_holders, this_machine)
 
 
-def _once_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Host]:
+def _list_dropped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Host]:
     """Yield the hosts that the record has listed at any time and that the inventory lacks, without their roles."""
     changes = cluster.record.changes if cluster.record else ()
     dropped = (Member(name=change.name, address=change.address, roles=()) for change in changes if not change.after)
@@ -270,14 +272,14 @@ def _once_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Hos
             yield replace(members.build_host(cluster, member), roles=frozenset())
 
 
-def _works_for(cluster_record: Record, facts: Facts) -> bool:
+def _serves_cluster(cluster_record: Record, facts: Facts) -> bool:
     """Return whether a host has Mesos or mesosctl's ZooKeeper installed, and is not marked as another cluster's."""
     mark = facts.identity.record
     is_of_another_cluster = mark is not None and mark.id not in ("", cluster_record.id)
     return bool(facts.mesos.installed or facts.zookeeper.ours) and not is_of_another_cluster
 
 
-def _of_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -> Iterator[Problem]:
+def _check_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -> Iterator[Problem]:
     """Return refusals for agents that would be cut off from the masters, and that the usual checks have missed.
 
     There are two cases: a former member that was down when it was dropped, and a host outside `--limit` that loses its
@@ -291,11 +293,11 @@ def _of_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -> I
     if cluster.vault:
         facts |= {host.name: context.facts[host.name] for host in without_agent if host.name in context.facts}
 
-    problems = agents.refusals(replace(cluster, hosts=(*cluster.hosts, *former)), facts)
+    problems = agents.find_refusals(replace(cluster, hosts=(*cluster.hosts, *former)), facts)
     return (problem for problem in problems if problem.id == agents.REMOVED.id)
 
 
-def about_secrets(cluster: Cluster) -> str:
+def describe_new_secrets(cluster: Cluster) -> str:
     """Return the notice that tells the operator where a secured cluster's new CA and passwords are, and how to log
     in.
     """
@@ -320,11 +322,11 @@ def advice_for_ansible() -> Iterator[None]:
     try:
         yield
     except SafetyRefusal as refusal:
-        raise _PlaybookRefusal(refusal.refusals, ACTION, notes=map(_with_variable, refusal.notes)) from None
+        raise _PlaybookRefusal(refusal.refusals, ACTION, notes=map(_replace_accept_option, refusal.notes)) from None
 
 
 class _PlaybookRefusal(SafetyRefusal):
-    def how_to_accept(self, refusal: Problem) -> str:
+    def explain_how_to_accept(self, refusal: Problem) -> str:
         return f"add -e {ACCEPT}={refusal.id} to `ansible-playbook`"
 
 
@@ -341,8 +343,8 @@ class _Warnings(Events):
         self._warn(text)
 
     def warn(self, text: str) -> None:
-        self._warn(_with_variable(text.removeprefix("warning: ").removeprefix("note: ")))
+        self._warn(_replace_accept_option(text.removeprefix("warning: ").removeprefix("note: ")))
 
 
-def _with_variable(text: str) -> str:
+def _replace_accept_option(text: str) -> str:
     return text.replace("--accept ", f"{ACCEPT}=")

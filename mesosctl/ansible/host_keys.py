@@ -33,20 +33,20 @@ KNOWN = (
 """Shell code that prints the lines that mesosctl has written to the host's known_hosts file."""
 
 
-def own_keys(context: ClusterReader) -> dict[str, str]:
+def read_own_keys(context: ClusterReader) -> dict[str, str]:
     """Return the preferred host key of each selected host, by name, or "" if it has no public key file."""
     with context.open_run() as run:
         answers = probe.ask(run, "host keys", lambda host: OWN)
-    return {name: _preferred(answer) for name, answer in answers.items()}
+    return {name: _pick_preferred_key(answer) for name, answer in answers.items()}
 
 
-def _preferred(answer: PrintedValues) -> str:
+def _pick_preferred_key(answer: PrintedValues) -> str:
     """Return the printed key whose type comes first in `PREFERRED`, without its comment, or "" if there is none."""
     keys = {kind: f"{kind} {rest.split()[0]}" for kind, rest in answer.pairs("key") if rest}
     return next((keys[kind] for kind in PREFERRED if kind in keys), "")
 
 
-def completed(cluster: Cluster, read_keys: Mapping[str, str], execute: Execute) -> Cluster:
+def fill_in_keys(cluster: Cluster, read_keys: Mapping[str, str], execute: Execute) -> Cluster:
     """Return the cluster with host keys filled in for the hosts that have none.
 
     `read_keys` has the keys that were read in this run, by host name. A host that is missing there keeps the keys that
@@ -74,5 +74,5 @@ def _ask(body: str, execute: Execute) -> PrintedValues:
     """Run shell code on a host, and return the values that it prints."""
     nonce = secrets.token_hex(8)
     answer = PrintedValues(nonce)
-    execute(assemble([TELL, body], nonce=nonce, write=False), answer.line)
+    execute(assemble([TELL, body], nonce=nonce, write=False), answer.add_line)
     return answer

@@ -28,11 +28,11 @@ class ActionModule(internals.ConnectionlessAction):
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
         with as_task_failure():
-            playbook = self._as_seen_by_a_member(task_vars or {})
-            hosts = _groups_by_host(playbook)
+            playbook = self._load_playbook_of_member(task_vars or {})
+            hosts = _assign_groups(playbook)
         return {**result, "changed": False, "hosts": hosts, "warnings": playbook.warnings}
 
-    def _as_seen_by_a_member(self, task_vars: Mapping[str, Any]) -> Playbook:
+    def _load_playbook_of_member(self, task_vars: Mapping[str, Any]) -> Playbook:
         """Return the playbook with the variables of a member of the cluster, or with the task's own if none has
         settings.
 
@@ -49,10 +49,10 @@ class ActionModule(internals.ConnectionlessAction):
         return own
 
 
-def _groups_by_host(playbook: Playbook) -> dict[str, list[str]]:
+def _assign_groups(playbook: Playbook) -> dict[str, list[str]]:
     """Run the safety checks, and return the groups of each present and former member, by its name in Ansible."""
     playbook.require_members()
-    admission = playbook.gate.admission()
+    admission = playbook.gate.get_admission()
     cluster = admission.cluster
 
     groups = {}

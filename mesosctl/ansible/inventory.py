@@ -16,11 +16,11 @@ from typing import Any
 from mesosctl.errors import MesosctlError
 from mesosctl.model import GIVEN_ROLES, DeclaredCluster, Host, Secret
 from mesosctl.model.known_hosts import known_name
-from mesosctl.model.private_files import state_folder, write_private
+from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
-from mesosctl.settings.references import resolve
+from mesosctl.settings.references import resolve_path
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.transport.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, destination
+from mesosctl.transport.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, get_ssh_destination
 from mesosctl.transport.host_keys import TrustedKeys
 
 GROUPS = {component.role: component.group for component in COMPONENTS if component.role in GIVEN_ROLES}
@@ -50,32 +50,32 @@ class AnsibleInventory:
             },
             "ungrouped": {"hosts": [host.name for host in cluster.hosts if not host.roles]},
             **groups,
-            "_meta": {"hostvars": {host.name: self.variables(host) for host in cluster.hosts}},
+            "_meta": {"hostvars": {host.name: self.build_host_variables(host) for host in cluster.hosts}},
         }
 
-    def variables(self, host: Host) -> dict[str, Any]:
+    def build_host_variables(self, host: Host) -> dict[str, Any]:
         """Return a host's connection variables for Ansible.
 
         Raises MesosctlError if, for example, a password is written in the inventory in plain text.
         """
-        ssh, endpoint = host.ssh, self._endpoints.of(host)
+        ssh, endpoint = host.ssh, self._endpoints.resolve(host)
         host_variables: dict[str, Any] = {
-            "ansible_host": destination(host)[0],
+            "ansible_host": get_ssh_destination(host)[0],
             "ansible_port": endpoint.port,
             "ansible_user": endpoint.user,
-            "ansible_ssh_common_args": shlex.join(self._options(host, endpoint)),
+            "ansible_ssh_common_args": shlex.join(self._build_ssh_options(host, endpoint)),
         }
 
         own_key = self._state.operator_key
         if key := ssh.key or (own_key if own_key.exists() else None):
             host_variables["ansible_ssh_private_key_file"] = str(key)
         if ssh.password:
-            host_variables["ansible_password"] = _lookup(self._cluster, ssh.password)
+            host_variables["ansible_password"] = _build_secret_lookup(self._cluster, ssh.password)
 
         if ssh.sudo or endpoint.user != "root":
             host_variables["ansible_become"] = True
         if ssh.sudo_password:
-            host_variables["ansible_become_password"] = _lookup(self._cluster, ssh.sudo_password)
+            host_variables["ansible_become_password"] = _build_secret_lookup(self._cluster, ssh.sudo_password)
         return host_variables
 
     def ssh_command(self, host: Host) -> list[str]:
@@ -83,14 +83,14 @@ class AnsibleInventory:
 
         Raises MesosctlError.
         """
-        endpoint = self._endpoints.of(host)
+        endpoint = self._endpoints.resolve(host)
         key = host.ssh.key or (self._state.operator_key if self._state.operator_key.exists() else None)
-        options = [*self._options(host, endpoint), *(["-i", str(key)] if key else [])]
-        return ["ssh", *options, "-l", endpoint.user, "-p", str(endpoint.port), destination(host)[0]]
+        options = [*self._build_ssh_options(host, endpoint), *(["-i", str(key)] if key else [])]
+        return ["ssh", *options, "-l", endpoint.user, "-p", str(endpoint.port), get_ssh_destination(host)[0]]
 
     def write_known_hosts(self) -> None:
         """Write the file `known_hosts`. Raises MesosctlError."""
-        with state_folder(self._state):
+        with lock_state_folder(self._state):
             write_private(self.known_hosts, self.known_hosts_lines())
 
     def known_hosts_lines(self) -> str:
@@ -98,9 +98,9 @@ class AnsibleInventory:
         trusted = TrustedKeys(self._state.known_hosts)
         lines: dict[str, None] = {}
         for host in self._cluster.hosts:
-            endpoint: SshEndpoint | None = self._endpoints.of(host)
+            endpoint: SshEndpoint | None = self._endpoints.resolve(host)
             while endpoint:
-                name, stored = known_name(endpoint.address, endpoint.port), trusted.stored(endpoint)
+                name, stored = known_name(endpoint.address, endpoint.port), trusted.look_up(endpoint)
                 if endpoint.host_key_alias:
                     name += f",{endpoint.host_key_alias.lower()}"
                 lines |= dict.fromkeys(f"{name} {key.text}\n" for key in stored.keys)
@@ -109,18 +109,18 @@ class AnsibleInventory:
                 endpoint = endpoint.jump
         return "".join(lines)
 
-    def _options(self, host: Host, endpoint: SshEndpoint) -> list[str]:
+    def _build_ssh_options(self, host: Host, endpoint: SshEndpoint) -> list[str]:
         """Return the options of ssh for a host: the common ones, default keys, and the way through its bastions."""
-        options = self._common(host)
+        options = self._build_common_options(host)
         if not endpoint.identities:
-            options += [word for key in _default_keys() for word in ("-o", f'IdentityFile="{key}"')]
+            options += [word for key in _find_default_keys() for word in ("-o", f'IdentityFile="{key}"')]
         if endpoint.jump:
-            options += ["-o", f"ProxyCommand={self._forward(host, endpoint.jump)}"]
+            options += ["-o", f"ProxyCommand={self._build_proxy_command(host, endpoint.jump)}"]
         elif host.ssh.jump:
             options += ["-o", "ProxyJump=none"]
         return options
 
-    def _common(self, host: Host) -> list[str]:
+    def _build_common_options(self, host: Host) -> list[str]:
         """Return the options for every hop: accept only trusted host keys, and use the host's ssh_config if it has
         one.
         """
@@ -128,7 +128,7 @@ class AnsibleInventory:
         words = [word for option in (*options, "StrictHostKeyChecking=yes") for word in ("-o", option)]
         return [*words, *(["-F", str(host.ssh.config)] if host.ssh.config else [])]
 
-    def _forward(self, host: Host, bastion: SshEndpoint) -> str:
+    def _build_proxy_command(self, host: Host, bastion: SshEndpoint) -> str:
         """Return a ProxyCommand that connects through a bastion, and through any bastions before it.
 
         ProxyJump cannot be used, because it would not pass on the options for the login key and the trusted host keys.
@@ -136,12 +136,12 @@ class AnsibleInventory:
         """
         inner_command = (bastion.proxy_command or "none").replace("%", "%%")
         if bastion.jump:
-            inner_command = self._forward(host, bastion.jump)
+            inner_command = self._build_proxy_command(host, bastion.jump)
 
         own_key = self._state.operator_key
         keys = [identity.path for identity in bastion.identities]
         if not keys and own_key.exists():
-            keys = [own_key, *_default_keys()]
+            keys = [own_key, *_find_default_keys()]
 
         options = [
             "BatchMode=yes",
@@ -149,13 +149,13 @@ class AnsibleInventory:
             *(f'CertificateFile="{path}"' for path in bastion.certificates),
             *([f'IdentityAgent="{bastion.agent}"'] if bastion.agent else []),
         ]
-        words = [*self._common(host), *(word for option in options for word in ("-o", option))]
+        words = [*self._build_common_options(host), *(word for option in options for word in ("-o", option))]
         words += [word for key in keys for word in ("-i", str(key))]
         words += ["-l", bastion.user, "-p", str(bastion.port), bastion.address]
         return f"ssh -W '[%h]:%p' {shlex.join(words).replace('%', '%%')}"
 
 
-def _default_keys() -> list[Path]:
+def _find_default_keys() -> list[Path]:
     """Return those of OpenSSH's default key files that exist.
 
     ssh stops trying them once the cluster's key is given, but a bastion or a new host accepts only these.
@@ -163,7 +163,7 @@ def _default_keys() -> list[Path]:
     return [key for name in DEFAULT_KEYS if (key := Path("~/.ssh", name).expanduser()).exists()]
 
 
-def _lookup(cluster: DeclaredCluster, secret: Secret) -> str:
+def _build_secret_lookup(cluster: DeclaredCluster, secret: Secret) -> str:
     """Return an Ansible lookup that reads a secret from its variable or file.
 
     Raises MesosctlError if the secret is written in the inventory in plain text.
@@ -172,7 +172,7 @@ def _lookup(cluster: DeclaredCluster, secret: Secret) -> str:
     if scheme == "env":
         return f"{{{{ lookup('ansible.builtin.env', {rest!r}) }}}}"
     if scheme == "file":
-        path = resolve(rest, cluster.path.absolute().parent)
+        path = resolve_path(rest, cluster.path.absolute().parent)
         return f"{{{{ lookup('ansible.builtin.file', {str(path)!r}) }}}}"
 
     raise MesosctlError(

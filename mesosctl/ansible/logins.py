@@ -51,18 +51,18 @@ class Login:
         self._variables = variables
         self._configured = configured
         self.destination = self.option("host") or name
-        self._arguments = _parsed(" ".join(self.option(option) for option in ARGUMENTS))
+        self._arguments = _parse_ssh_arguments(" ".join(self.option(option) for option in ARGUMENTS))
 
     def option(self, name: str) -> str:
         """Return the value of one of Ansible's options for this host, or "" if it has none."""
-        values = (self._variable(variable) for variable in VARIABLES[name])
+        values = (self._get_variable(variable) for variable in VARIABLES[name])
         return str(next(filter(None, values), self._configured.get(name, "")))
 
     @property
     def is_over_ssh(self) -> bool:
         return (self.option("connection") or "ssh").rpartition(".")[2] in OVER_SSH
 
-    def route(self, address: str, shared: Mapping[str, Any]) -> dict[str, Any]:
+    def get_route_settings(self, address: str, shared: Mapping[str, Any]) -> dict[str, Any]:
         """Return the `ssh` settings that are the same for every operator: user, port, and if needed address and jump.
 
         `address` is the host's address in the cluster. `shared` is `mesosctl_cluster.ssh`, the settings for all hosts.
@@ -80,22 +80,22 @@ class Login:
             route["jump"] = self.jump
         return route
 
-    def files(self) -> dict[str, str]:
+    def get_file_settings(self) -> dict[str, str]:
         """Return the `ssh` settings that refer to files on this control machine: `key` and `config`."""
         key = self.option("private_key_file") or self._arguments.get("identityfile")
         files = {"key": key, "config": self._arguments.get("-F")}
-        return {name: _absolute(path) for name, path in files.items() if path and path != "none"}
+        return {name: _make_absolute(path) for name, path in files.items() if path and path != "none"}
 
     @property
     def jump(self) -> str:
         """The bastions in the form of `ssh.jump`, or "" if there are none or that setting cannot express them."""
-        jump = self._arguments.get("proxyjump") or _bastion_of(self._arguments.get("proxycommand", ""))
+        jump = self._arguments.get("proxyjump") or _extract_bastion(self._arguments.get("proxycommand", ""))
         try:
             return "" if jump == "none" else formats.parse_jump(jump)
         except Wrong:
             return ""
 
-    def obstacle(self, ssh: Mapping[str, Any]) -> str:
+    def find_obstacle(self, ssh: Mapping[str, Any]) -> str:
         """Return why mesosctl could not log in with the settings `ssh`, and what the user must add, or "" if it
         could.
         """
@@ -114,7 +114,7 @@ class Login:
             return f"Ansible becomes root with {method}, but mesosctl needs sudo or a login as root"
         return ""
 
-    def _variable(self, name: str) -> object:
+    def _get_variable(self, name: str) -> object:
         try:
             return self._variables.get(name)
         # The value may need a play's variables, which Ansible has only for the task's own host.
@@ -123,12 +123,12 @@ class Login:
 
     def _default_user(self) -> str:
         """Return the user that ssh chooses if it is given none: the one from ssh_config, or else the local user."""
-        configuration = _configuration(self._arguments.get("-F", "~/.ssh/config"))
-        return (configuration and configuration.settings(self.destination).user) or getpass.getuser()
+        configuration = _load_ssh_config(self._arguments.get("-F", "~/.ssh/config"))
+        return (configuration and configuration.find_settings(self.destination).user) or getpass.getuser()
 
 
 @functools.cache  # most hosts have the same
-def _parsed(arguments: str) -> dict[str, str]:
+def _parse_ssh_arguments(arguments: str) -> dict[str, str]:
     """Parse arguments of ssh into a mapping from option to value. As in ssh, an option's first value counts.
 
     The key is the lower-case keyword of ssh_config for `-o` and for the flags in `KEYWORDS`, and otherwise the flag
@@ -148,13 +148,13 @@ def _parsed(arguments: str) -> dict[str, str]:
     return parsed
 
 
-def _bastion_of(proxy_command: str) -> str:
+def _extract_bastion(proxy_command: str) -> str:
     """Return the bastion of a ProxyCommand `ssh -W %h:%p BASTION`, or "" for any other command.
 
     That is the form which Ansible's manual recommends.
     """
     program, _, arguments = proxy_command.partition(" ")
-    parsed = _parsed(arguments)
+    parsed = _parse_ssh_arguments(arguments)
     is_forwarding = Path(program).name == "ssh" and parsed.get("-W") in ("%h:%p", "[%h]:%p")
     needs_more = any(keyword in parsed for keyword in ("identityfile", "proxyjump", "proxycommand", "-F"))
     if not is_forwarding or needs_more:
@@ -166,14 +166,14 @@ def _bastion_of(proxy_command: str) -> str:
 
 
 @functools.cache
-def _configuration(path: str) -> SshConfiguration | None:
+def _load_ssh_config(path: str) -> SshConfiguration | None:
     try:
         return SshConfiguration(Path(path).expanduser())
     except MesosctlError:
         return None  # ssh does without the user's file, and reports any other problem
 
 
-def _absolute(path: str) -> str:
+def _make_absolute(path: str) -> str:
     """Return a path that is absolute or begins with `~`.
 
     Ansible resolves relative paths from the working directory, but an inventory resolves them from its own folder.

@@ -44,32 +44,32 @@ class _MasterOnHosts(Master):
     def _get(self, path: str) -> Json:
         cluster = self._context.cluster
         with self._context.on(*cluster.with_role(Role.MASTER)).open_run() as run:
-            answers = probe.ask(run, "master", lambda host: _request(cluster, host, path))
+            answers = probe.ask(run, "master", lambda host: _build_request_program(cluster, host, path))
 
         for answer in answers.values():
-            if isinstance(document := local_http.document_in(answer.first("answer")), dict):
+            if isinstance(document := local_http.unpack_ok_response(answer.first("answer")), dict):
                 return document
         raise MesosctlError("no master leads")
 
 
-def _request(cluster: Cluster, host: Host, path: str) -> str:
+def _build_request_program(cluster: Cluster, host: Host, path: str) -> str:
     """Return a shell program that requests a path from the master on its own host, and prints the answer.
 
     The password is passed in the environment, because other users can read command lines.
     """
-    login = endpoints.login(cluster, Role.MASTER)
-    request = local_http.get(
+    login = endpoints.find_login(cluster, Role.MASTER)
+    request = local_http.make_request_command(
         cluster.mesos.master.flags.get("ip", host.address),
         str(cluster.mesos.master.port),
         path,
-        tls=endpoints.url(cluster, host, Role.MASTER).startswith("https:"),
-        credential=local_http.basic('"$_login"') if login else "",
+        tls=endpoints.build_service_url(cluster, host, Role.MASTER).startswith("https:"),
+        credential=local_http.make_basic_auth_command('"$_login"') if login else "",
     )
     credential = f"{login.user}:{login.password}" if login else ""
-    return f'export _login={sh(credential)}\ntell answer "$({local_http.packed(request)})"\n'
+    return f'export _login={sh(credential)}\ntell answer "$({local_http.pack_output(request)})"\n'
 
 
-def refusing(context: ClusterReader, agent: Host) -> list[str]:
+def find_masters_without_login(context: ClusterReader, agent: Host) -> list[str]:
     """Return the names of the context's masters that answer and have no credential for this agent."""
     path = f"{configuration_directory(context.cluster)}/{logins.FILES[Role.MASTER]}"
     name = f'"{agent_principal(agent.name)}"'

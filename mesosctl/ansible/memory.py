@@ -53,7 +53,7 @@ class RunMemory:
         If `compute` raises MesosctlError, every process gets an error with the same message. A stored value is computed
         again if `is_outdated` returns true for it.
         """
-        with self.alone(name):
+        with self.hold_lock(name):
             stored = self.get(name)
             needs_computing = stored is None or (
                 is_outdated and not isinstance(stored, _Failure) and is_outdated(stored)
@@ -94,7 +94,7 @@ class RunMemory:
         return value
 
     @contextmanager
-    def alone(self, name: str) -> Iterator[None]:
+    def hold_lock(self, name: str) -> Iterator[None]:
         """Hold the lock of this name, so that only one process at a time runs the body."""
         with self._path(name).with_suffix(".lock").open("a") as file:
             fcntl.flock(file, fcntl.LOCK_EX)
@@ -118,17 +118,19 @@ class _Pickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)
         if kind is MappingProxyType:
-            return _read_only, (dict(value),)
+            return _restore_mapping_proxy, (dict(value),)
         if kind is NotGathered:
             return NotGathered, (vars(value)["_name"],)
         if kind is Cluster:  # without its cache of derived values
-            return _cluster, ({field.name: getattr(value, field.name) for field in fields(value) if field.init},)
+            return _restore_cluster, (
+                {field.name: getattr(value, field.name) for field in fields(value) if field.init},
+            )
         return NotImplemented
 
 
-def _read_only(values: Mapping[Any, Any]) -> Mapping[Any, Any]:
+def _restore_mapping_proxy(values: Mapping[Any, Any]) -> Mapping[Any, Any]:
     return MappingProxyType(values)
 
 
-def _cluster(values: Mapping[str, Any]) -> Cluster:
+def _restore_cluster(values: Mapping[str, Any]) -> Cluster:
     return Cluster(**values)

@@ -40,7 +40,7 @@ RUN_ID = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)
 UNDEFINED = (AnsibleUndefinedVariable, UndefinedError)
 
 
-def run_memory() -> RunMemory:
+def open_run_memory() -> RunMemory:
     """Return the memory that all tasks of this playbook run share."""
     return RunMemory(internals.get_run_folder())
 
@@ -70,8 +70,8 @@ class Playbook:
         writes = not internals.is_check_mode(self._action)
 
         return Gate(
-            read=self.cluster,
-            connect=self.transport,
+            read=self.load_cluster,
+            connect=self.make_transport,
             is_selected=lambda cluster, host: self.ansible_name(cluster, host) in self._selected,
             memory=self._memory.within(f"{writes} {ids}"),
             warn=self.warnings.append,
@@ -83,7 +83,7 @@ class Playbook:
 
     # The declared cluster
 
-    def cluster(self, *, outsider: str = "") -> Cluster:
+    def load_cluster(self, *, outsider: str = "") -> Cluster:
         """Return the cluster as it is declared, without contacting any host.
 
         `outsider` is the name of an Ansible host in none of the cluster's groups, which is then added without a role.
@@ -92,8 +92,8 @@ class Playbook:
         if self._inventory:
             return resolve_cluster(load_inventory(self._inventory))
 
-        host = outsider or next(iter(self._grouped), self._task_vars["inventory_hostname"])
-        declaration = variables.declared(
+        host = outsider or next(iter(self._grouped_hosts), self._task_vars["inventory_hostname"])
+        declaration = variables.read_declaration(
             self._settings, self.groups, self._hostvars, host, self._folder, configured=self._login_options
         )
         self.warnings += declaration.warnings
@@ -102,15 +102,15 @@ class Playbook:
     def is_member(self, name: str) -> bool:
         """Return whether the host that Ansible knows by this name belongs to the declared cluster."""
         if self._inventory:
-            return self.name_in_cluster(name) in self._listed
-        return name in self._grouped
+            return self.name_in_cluster(name) in self._inventory_hosts
+        return name in self._grouped_hosts
 
     def require_members(self) -> None:
         """Raise InventoryError if none of Ansible's hosts belongs to the cluster.
 
         Otherwise, host or group names that do not match would let a playbook succeed without doing anything.
         """
-        if any(map(self.is_member, self._everyone)):
+        if any(map(self.is_member, self._all_hosts)):
             return
 
         if self._inventory:
@@ -136,27 +136,27 @@ class Playbook:
         return variables.cluster_groups(self._task_vars["groups"], renamed)
 
     @cached_property
-    def _grouped(self) -> Sequence[str]:
+    def _grouped_hosts(self) -> Sequence[str]:
         """Ansible's names of all hosts in the cluster's groups."""
         return list(dict.fromkeys(name for names in self.groups.values() for name in names))
 
     @cached_property
-    def _listed(self) -> frozenset[str]:
+    def _inventory_hosts(self) -> frozenset[str]:
         """The names of the hosts in the mesosctl inventory."""
-        return self._memory.once("hosts", lambda: frozenset(host.name for host in self.cluster().hosts))
+        return self._memory.once("hosts", lambda: frozenset(host.name for host in self.load_cluster().hosts))
 
     @cached_property
     def _memory(self) -> RunMemory:
         """The part of the run's memory that is shared by the tasks with the same declaration of the cluster."""
         if not self._inventory:
-            document = variables.document_of(self._settings, self.groups, self._hostvars, self._login_options)
+            document = variables.build_document(self._settings, self.groups, self._hostvars, self._login_options)
             declaration = json.dumps([str(self._folder), document]).encode()
         elif self._inventory.is_file():
             declaration = os.fsencode(self._inventory.absolute()) + self._inventory.read_bytes()
         else:
             # The file is missing, which is reported when it is loaded.
             declaration = os.fsencode(self._inventory)
-        return run_memory().within(hashlib.sha256(declaration).hexdigest())
+        return open_run_memory().within(hashlib.sha256(declaration).hexdigest())
 
     @property
     def _folder(self) -> Path:
@@ -173,29 +173,29 @@ class Playbook:
                 "no settings: neither the variable mesosctl_cluster nor mesosctl_inventory is set",
                 fix="set mesosctl_cluster in group_vars/all.yml, or mesosctl_inventory to the path of an inventory",
             )
-        return self.settings()
+        return self.load_settings()
 
-    def settings(self) -> object:
+    def load_settings(self) -> object:
         """Return the value of `mesosctl_cluster`. If it or a host's variables need Ansible's facts, gather them
         first.
         """
         with suppress(*UNDEFINED):
-            return self._defined_settings()
+            return self._evaluate_settings()
 
-        for name, facts in run_memory().once(f"facts of {self._grouped}", self._gather_facts).items():
+        for name, facts in open_run_memory().once(f"facts of {self._grouped_hosts}", self._gather_facts).items():
             internals.set_host_facts(self._action, name, facts)
         with_facts = self.variables_of(self._task_vars["inventory_hostname"])
         self._templar = internals.create_templar(self._action, with_facts)
-        return self._defined_settings()
+        return self._evaluate_settings()
 
-    def _defined_settings(self) -> object:
+    def _evaluate_settings(self) -> object:
         """Evaluate `mesosctl_cluster` and return it. Raises an error of `UNDEFINED` if a variable is missing.
 
         Ansible evaluates a variable only when it is read. So every host's `mesosctl_host` is read here too, to find out
         now whether it needs facts.
         """
         settings = self._templar.template(self._task_vars.get(variables.SETTINGS, {}))
-        for name in self._grouped:
+        for name in self._grouped_hosts:
             self._templar.template(self._hostvars[name].get(variables.HOST))
         return settings
 
@@ -206,12 +206,12 @@ class Playbook:
 
         def gather(action: ActionBase, host_variables: Mapping[str, Any]) -> Any:
             with suppress(AnsibleError):
-                return BorrowedConnection(action).ansible_facts(host_variables)
+                return BorrowedConnection(action).gather_ansible_facts(host_variables)
             return None
 
         with ThreadPoolExecutor(int(self._task_vars["ansible_forks"])) as pool:
             futures = {}
-            for name in self._grouped:
+            for name in self._grouped_hosts:
                 host_variables = self.variables_of(name)
                 action = internals.copy_action_for_host(self._action, host_variables)
                 futures[name] = pool.submit(copy_context().run, gather, action, host_variables)
@@ -219,7 +219,7 @@ class Playbook:
 
     # Ansible's hosts
 
-    def transport(self, cluster: Cluster) -> AnsibleTransport:
+    def make_transport(self, cluster: Cluster) -> AnsibleTransport:
         """Return a transport that reaches the cluster's hosts over Ansible's connections."""
 
         def action_on(host: Host) -> ActionBase | None:
@@ -246,7 +246,7 @@ class Playbook:
     @cached_property
     def _members(self) -> Mapping[str, str]:
         """Ansible's name for each member, by its name in the cluster."""
-        return {self.name_in_cluster(name): name for name in self._everyone if self.is_member(name)}
+        return {self.name_in_cluster(name): name for name in self._all_hosts if self.is_member(name)}
 
     @cached_property
     def _outsiders(self) -> Mapping[str, str]:
@@ -254,10 +254,10 @@ class Playbook:
         member.
         """
         ansible_names = {}
-        for name in set(self._everyone) - set(self._members.values()):
+        for name in set(self._all_hosts) - set(self._members.values()):
             ansible_names[self.name_in_cluster(name)] = name
             with suppress(*UNDEFINED):
-                ansible_names[variables.address(name, self._hostvars[name])] = name
+                ansible_names[variables.host_address(name, self._hostvars[name])] = name
         return ansible_names
 
     @cached_property
@@ -265,7 +265,7 @@ class Playbook:
         return internals.list_hosts_within_limit(self._action)
 
     @property
-    def _everyone(self) -> Sequence[str]:
+    def _all_hosts(self) -> Sequence[str]:
         names: Sequence[str] = self._task_vars["groups"]["all"]
         return names
 

@@ -17,7 +17,7 @@ from mesosctl.ansible.logins import Login
 from mesosctl.model import Proxy
 from mesosctl.model.proxy import PROXY
 from mesosctl.settings.reader import KeyPath
-from mesosctl.settings.references import resolve
+from mesosctl.settings.references import resolve_path
 
 Document = dict[str, Any]
 PASSWORDS = {"password": "password", "sudo_password": "become_pass"}
@@ -32,11 +32,11 @@ def refer_to_secrets(document: Document, paths: Iterable[KeyPath], proxy: Proxy)
             document["proxy"] = _with_separate_login(document["proxy"], proxy)
             continue
 
-        *outer, last = (step for key in path for step in _steps(key))
+        *outer, last = (step for key in path for step in _split_into_steps(key))
         container: Any = document
         for step in outer:
             container = container[step]
-        container[last] = _reference(path)
+        container[last] = _make_env_reference(path)
 
 
 def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
@@ -47,7 +47,7 @@ def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
     shared = document.get("ssh") or {}
     for name, login in logins.items():
         ssh = document["hosts"][name]["ssh"]
-        for key, file in login.files().items():
+        for key, file in login.get_file_settings().items():
             ssh.setdefault(key, file)
 
     for key, option in PASSWORDS.items():
@@ -61,31 +61,31 @@ def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
         for names in hosts_by_password.values():
             path = ("ssh", key) if len(hosts_by_password) == 1 else ("hosts", names[0], "ssh", key)
             for name in names:
-                document["hosts"][name]["ssh"][key] = _reference(path)
+                document["hosts"][name]["ssh"][key] = _make_env_reference(path)
 
 
-def moved(value: Any, files: Collection[Path], source: Path, target: Path) -> Any:
+def rebase_paths(value: Any, files: Collection[Path], source: Path, target: Path) -> Any:
     """Return a copy of a document, with its relative paths rewritten to start at `target` instead of `source`.
 
     A string counts as a path only if it refers to one of `files`.
     """
     if isinstance(value, dict):
-        return {key: moved(item, files, source, target) for key, item in value.items()}
+        return {key: rebase_paths(item, files, source, target) for key, item in value.items()}
     if isinstance(value, list):
-        return [moved(item, files, source, target) for item in value]
+        return [rebase_paths(item, files, source, target) for item in value]
     if not isinstance(value, str):
         return value
 
     path = value.removeprefix("file:")
-    is_relative = resolve(path, source) != resolve(path, target)
+    is_relative = resolve_path(path, source) != resolve_path(path, target)
     # A path with `{host}` stands for one file for each host.
-    pattern = re.escape(str(resolve(path, source))).replace(re.escape("{host}"), ".+")
+    pattern = re.escape(str(resolve_path(path, source))).replace(re.escape("{host}"), ".+")
     if is_relative and any(re.fullmatch(pattern, str(file)) for file in files):
-        return value.removesuffix(path) + os.path.relpath(resolve(path, source), target)
+        return value.removesuffix(path) + os.path.relpath(resolve_path(path, source), target)
     return value
 
 
-def variables_in(text: str) -> list[str]:
+def list_secret_variables(text: str) -> list[str]:
     """Return the names of the environment variables that the secrets in an exported inventory's text refer to."""
     return sorted(set(re.findall(r"\benv:(MESOSCTL_\w+)", text)))
 
@@ -96,15 +96,15 @@ def _with_separate_login(declared: str | Document, proxy: Proxy) -> Document:
     for scheme in ("http", "https", "ftp"):
         for key in section.keys() & {scheme, *PROXY.keys[scheme].synonyms}:
             section[key] = section[key] and re.sub(r"^(\w+://)?.*@", r"\1", section[key])
-    return section | {"username": proxy.username, "password": _reference(("proxy", "password"))}
+    return section | {"username": proxy.username, "password": _make_env_reference(("proxy", "password"))}
 
 
-def _steps(key: str) -> list[str | int]:
+def _split_into_steps(key: str) -> list[str | int]:
     """Split a key into the steps of a path: `webhooks[0]` becomes `["webhooks", 0]`."""
     item = re.fullmatch(r"(.+)\[(\d+)\]", key)
     return [item[1], int(item[2])] if item else [key]
 
 
-def _reference(path: KeyPath) -> str:
+def _make_env_reference(path: KeyPath) -> str:
     """Return the reference to the environment variable that is named after a key's path."""
     return f"env:MESOSCTL_{re.sub('[^A-Z0-9]', '_', '_'.join(path).upper().removesuffix(']'))}"

@@ -16,7 +16,7 @@ from ansible.plugins.action import ActionBase
 
 from mesosctl.ansible import internals
 from mesosctl.ansible.connection import BorrowedConnection
-from mesosctl.ansible.failures import values_hidden
+from mesosctl.ansible.failures import hide_template_values
 from mesosctl.errors import InventoryError, MesosctlError
 from mesosctl.model import Host
 from mesosctl.transport import Completed, Connection, TransportError
@@ -46,7 +46,7 @@ class AnsibleTransport:
         with self._one_at_a_time:
             context = self._task_context.copy()
             try:
-                with values_hidden():
+                with hide_template_values():
                     action = context.run(self._action_on, host)
             except InventoryError as error:
                 raise TransportError("ssh-config", error.what, host=host.name, fix=error.fix) from None

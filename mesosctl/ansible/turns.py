@@ -21,7 +21,7 @@ from typing import Any
 from mesosctl import tasks
 from mesosctl.ansible import internals
 from mesosctl.ansible.failures import as_task_failure
-from mesosctl.ansible.playbook import Playbook, run_memory
+from mesosctl.ansible.playbook import Playbook, open_run_memory
 from mesosctl.engine import rolling
 from mesosctl.errors import RefusedError
 from mesosctl.model import Host
@@ -48,23 +48,25 @@ class ActionModule(internals.ConnectionlessAction):
                 "inventory": {"type": "str", "default": ""},
             }
         )
-        stage = tasks.stage(arguments["stage"])
+        stage = tasks.get_stage(arguments["stage"])
 
         with as_task_failure():
             # A handler runs only on the hosts that were notified, so the others have no look.
-            stored_looks = (run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
+            stored_looks = (open_run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
             looks = [look for look in stored_looks if look]
 
             is_check_mode = internals.is_check_mode(self)
             group: Sequence[str] = ()
             outside: Sequence[Look] = ()
             if any(look["pending"] for look in looks) and not is_check_mode:
-                group, outside = _other_members(Playbook(self, task_vars, arguments["inventory"]), stage, looks)
-            planned = turns(looks, stage.name, group, outside, check=is_check_mode)
+                group, outside = _look_at_other_members(Playbook(self, task_vars, arguments["inventory"]), stage, looks)
+            planned = plan_turns(looks, stage.name, group, outside, check=is_check_mode)
         return {**result, "changed": False, "turns": planned}
 
 
-def _other_members(playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]) -> tuple[list[str], list[Look]]:
+def _look_at_other_members(
+    playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]
+) -> tuple[list[str], list[Look]]:
     """Return the names of all hosts of a stage's clustered service, and a new look at each that has none in `looks`.
 
     Both lists are empty if the service neither has a quorum nor elects a leader. A host that does not answer gets no
@@ -74,7 +76,7 @@ def _other_members(playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]
     if role is None:
         return [], []
 
-    cluster = playbook.gate.admission().cluster
+    cluster = playbook.gate.get_admission().cluster
     members = {playbook.ansible_name(cluster, host) or host.name: host for host in cluster.with_role(role)}
     looked_at = {look["host"] for look in looks}
     names = {host.name: name for name, host in members.items() if name not in looked_at}
@@ -84,15 +86,17 @@ def _other_members(playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]
         services = [
             item for item in tasks.resources_of(stage, cluster, host, run.facts[host.name]) if isinstance(item, Service)
         ]
-        outside.append({"host": names[host.name], "member": asdict(rolling.member(run.dry_run(host, services)))})
+        outside.append(
+            {"host": names[host.name], "member": asdict(rolling.read_member_state(run.dry_run(host, services)))}
+        )
 
-    with playbook.gate.context(cluster, [cluster.host(name) for name in names]).open_run() as run:
+    with playbook.gate.make_context(cluster, [cluster.host(name) for name in names]).open_run() as run:
         run.gather()
         run.on_hosts(stage.name, run.alive, look_at)
     return list(members), outside
 
 
-def turns(
+def plan_turns(
     looks: Sequence[Look], stage: str, group: Sequence[str] = (), outside: Sequence[Look] = (), *, check: bool = False
 ) -> list[Turn]:
     """Return the order in which to restart the hosts in `looks` that have something to change.
@@ -102,30 +106,30 @@ def turns(
 
     Raises RefusedError if a restart would do harm now.
     """
-    members = _members([look for look in looks if look.get("pending", True)])
+    members = _parse_members([look for look in looks if look.get("pending", True)])
     if not members:
         return []
     if check:
         return [{"hosts": list(members), "wait": True}]
 
-    stage_definition = tasks.stage(stage)
+    stage_definition = tasks.get_stage(stage)
     if stage_definition.quorum_role or stage_definition.rolling_role:
-        everyone = dict.fromkeys(group, rolling.RollingMember("", restarts=False)) | _members([*outside, *looks])
-        return _one_at_a_time(members, everyone, quorum=stage_definition.quorum_role is not None)
+        everyone = dict.fromkeys(group, rolling.RollingMember("", restarts=False)) | _parse_members([*outside, *looks])
+        return _plan_rolling_restart(members, everyone, quorum=stage_definition.quorum_role is not None)
 
     for name, member in members.items():
         if member.obstacle:
-            raise _refusal(name, rolling.left_alone(member.obstacle))
+            raise _make_refusal(name, rolling.make_unsafe_restart_failure(member.obstacle))
     if sum(member.ends_tasks for member in members.values()) > 1:
         raise RefusedError(
             "Docker was not restarted: that ends tasks on several agents, and the roles cannot wait for their apps",
             fix="run `mesosctl bootstrap`, or the playbook with --limit for one agent at a time",
         )
 
-    return [{"hosts": list(names), "wait": True} for names in rolling.turns(members)]
+    return [{"hosts": list(names), "wait": True} for names in rolling.plan_turns(members)]
 
 
-def _one_at_a_time(
+def _plan_rolling_restart(
     in_play: Mapping[str, rolling.RollingMember], everyone: dict[str, rolling.RollingMember], *, quorum: bool
 ) -> list[Turn]:
     """Return the turns for a service that has a quorum or elects a leader.
@@ -135,7 +139,7 @@ def _one_at_a_time(
     by one, the leader last. Raises RefusedError if a restart would break the quorum.
     """
     needed = majority(len(everyone)) if quorum else 0
-    names, one_by_one = rolling.order(everyone, needed)
+    names, one_by_one = rolling.plan_restart_order(everyone, needed)
     together = [name for name in names if name in in_play]
 
     # Plan the later turns as if the hosts of the first turn were already serving.
@@ -151,15 +155,15 @@ def _one_at_a_time(
     for name in one_by_one:
         if name not in in_play:
             continue
-        if quorum and (failure := rolling.unsafe(name, everyone, len(everyone))):
-            raise _refusal(name, failure)
+        if quorum and (failure := rolling.check_quorum_for_restart(name, everyone, len(everyone))):
+            raise _make_refusal(name, failure)
         planned.append({"hosts": [name], "wait": True})
     return planned
 
 
-def _members(looks: Sequence[Look]) -> dict[str, rolling.RollingMember]:
+def _parse_members(looks: Sequence[Look]) -> dict[str, rolling.RollingMember]:
     return {look["host"]: rolling.RollingMember(**look["member"]) for look in looks if "member" in look}
 
 
-def _refusal(host: str, failure: HostFailure) -> RefusedError:
+def _make_refusal(host: str, failure: HostFailure) -> RefusedError:
     return RefusedError(failure.message, where=host, fix=failure.fix)

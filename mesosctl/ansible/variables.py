@@ -33,7 +33,7 @@ from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import PLAIN_TEXT
 from mesosctl.settings.yaml_parser import parse_yaml
-from mesosctl.support.text import plural, printable_line, some
+from mesosctl.support.text import list_some, plural, printable_line
 from mesosctl.tasks.components import COMPONENTS
 
 SETTINGS = "mesosctl_cluster"
@@ -69,7 +69,7 @@ def host_name(inventory_name: str, variables: Variables) -> str:
     """Return a host's name in the cluster: `mesosctl_host.name` if that is set, and otherwise its name in Ansible."""
     host_settings = variables.get(HOST)
     return str(
-        _plain(
+        _to_plain_data(
             host_settings["name"]
             if isinstance(host_settings, Mapping) and host_settings.get("name")
             else inventory_name
@@ -89,7 +89,7 @@ def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict
     names = {component.group: component.group for component in _GROUPED}
     for standard, custom in renamed.items():
         if standard not in names:
-            raise InventoryError("unknown group", where=f"{GROUPS}.{standard}", fix=_groups())
+            raise InventoryError("unknown group", where=f"{GROUPS}.{standard}", fix=_describe_groups())
         if custom and str(custom) not in groups:
             fix = 'correct the name, or write "" if no host has this role'
             raise InventoryError(f"Ansible's inventory has no group {custom}", where=f"{GROUPS}.{standard}", fix=fix)
@@ -97,7 +97,7 @@ def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict
     return {standard: [str(host) for host in groups.get(custom, ())] for standard, custom in names.items()}
 
 
-def declared(
+def read_declaration(
     settings: object,
     groups: Mapping[str, Sequence[str]],
     variables: Mapping[str, Variables],
@@ -114,16 +114,16 @@ def declared(
 
     Raises InventoryError with all problems.
     """
-    document = document_of(settings, groups, variables, configured)
+    document = build_document(settings, groups, variables, configured)
     members = {name for component in _GROUPED for name in groups.get(component.group, ())}
-    alone = {} if host in members else {host_name(host, variables[host]): address(host, variables[host])}
+    alone = {} if host in members else {host_name(host, variables[host]): host_address(host, variables[host])}
 
-    loaded, places = _read(document, folder, alone)
+    loaded, places = _load_document(document, folder, alone)
     if loaded.cluster is None:
-        raise _invalid(loaded, places)
+        raise _make_inventory_error(loaded, places)
 
     # Do not warn about secrets in plain text. They come from Ansible Vault, and are decrypted only in this document.
-    warnings = tuple(_described(warning, places) for warning in loaded.warnings if warning.message != PLAIN_TEXT)
+    warnings = tuple(_describe_problem(warning, places) for warning in loaded.warnings if warning.message != PLAIN_TEXT)
     return Declared(loaded.cluster, warnings)
 
 
@@ -143,36 +143,36 @@ def as_inventory(
 
     Raises InventoryError if the settings are invalid, because their secrets could then not be told from other values.
     """
-    document = document_of(settings, groups, variables, configured)
-    loaded, places = _read(document, folder, {}, require_secrets=False)
+    document = build_document(settings, groups, variables, configured)
+    loaded, places = _load_document(document, folder, {}, require_secrets=False)
     if loaded.cluster is None:
-        raise _invalid(loaded, places)
+        raise _make_inventory_error(loaded, places)
 
-    secrets = [_path(warning, places) for warning in loaded.warnings if warning.message == PLAIN_TEXT]
+    secrets = [_find_problem_path(warning, places) for warning in loaded.warnings if warning.message == PLAIN_TEXT]
     portable.refer_to_secrets(document, secrets, loaded.cluster.proxy)
-    document = portable.moved(document, loaded.files, folder.absolute(), target)
+    document = portable.rebase_paths(document, loaded.files, folder.absolute(), target)
 
     members = dict.fromkeys(name for component in _GROUPED for name in groups.get(component.group, ()))
     logins = {host_name(name, variables[name]): Login(name, variables[name], configured) for name in members}
     portable.add_logins(document, logins)
-    return Exported(_text(document), _obstacles(document, logins))
+    return Exported(_dump_yaml(document), _describe_login_obstacles(document, logins))
 
 
-def _obstacles(document: dict[str, Any], logins: Mapping[str, Login]) -> tuple[str, ...]:
+def _describe_login_obstacles(document: dict[str, Any], logins: Mapping[str, Login]) -> tuple[str, ...]:
     """Return a warning for each reason why mesosctl could not log in with this document, with the hosts concerned."""
     hosts_by_obstacle: dict[str, list[str]] = {}
     for name, login in logins.items():
-        if obstacle := login.obstacle((document.get("ssh") or {}) | document["hosts"][name]["ssh"]):
+        if obstacle := login.find_obstacle((document.get("ssh") or {}) | document["hosts"][name]["ssh"]):
             hosts_by_obstacle.setdefault(obstacle, []).append(name)
-    return tuple(f"{some(names, 'hosts')}: {obstacle}" for obstacle, names in hosts_by_obstacle.items())
+    return tuple(f"{list_some(names, 'hosts')}: {obstacle}" for obstacle, names in hosts_by_obstacle.items())
 
 
-def _invalid(loaded: Loaded, places: Places) -> InventoryError:
-    problems = "\n".join(_described(problem, places) for problem in loaded.errors)
+def _make_inventory_error(loaded: Loaded, places: Places) -> InventoryError:
+    problems = "\n".join(_describe_problem(problem, places) for problem in loaded.errors)
     return InventoryError(f"{plural(len(loaded.errors), 'error')} in Ansible's variables\n{problems}")
 
 
-def document_of(
+def build_document(
     settings: object,
     groups: Mapping[str, Sequence[str]],
     variables: Mapping[str, Variables],
@@ -188,7 +188,9 @@ def document_of(
     for key in _HOST_KEYS:
         if key in settings:
             raise InventoryError(
-                "the hosts come from Ansible's groups", where=f"{SETTINGS}.{key}", fix=f"remove it; {_groups()}"
+                "the hosts come from Ansible's groups",
+                where=f"{SETTINGS}.{key}",
+                fix=f"remove it; {_describe_groups()}",
             )
 
     roles: dict[str, list[str]] = {}
@@ -205,28 +207,30 @@ def document_of(
                 where=f"{HOST}.name of {name}",
                 fix="give it another name",
             )
-        hosts[name_in_cluster] = _host(name, variables[name], roles[name], configured, settings.get("ssh"))
+        hosts[name_in_cluster] = _build_host_entry(name, variables[name], roles[name], configured, settings.get("ssh"))
 
-    document: dict[str, Any] = _plain({"name": NAME, **settings, "hosts": hosts})
+    document: dict[str, Any] = _to_plain_data({"name": NAME, **settings, "hosts": hosts})
     return document
 
 
-def _text(document: dict[str, Any]) -> str:
+def _dump_yaml(document: dict[str, Any]) -> str:
     return yaml.safe_dump(document, allow_unicode=True, sort_keys=False, default_flow_style=False, width=1_000_000)
 
 
-def _read(
+def _load_document(
     document: dict[str, Any], folder: Path, alone: Mapping[str, str], *, require_secrets: bool = True
 ) -> tuple[Loaded, Places]:
     """Load a document as if it were an inventory file. Return the result, and the position of each key in its text.
 
     `alone` has the address, by name, of each host that is to be added without a role.
     """
-    text = _text(document)
-    return read_bytes(text.encode(), folder / SETTINGS, alone=alone, require_secrets=require_secrets), _places(text)
+    text = _dump_yaml(document)
+    return read_bytes(text.encode(), folder / SETTINGS, alone=alone, require_secrets=require_secrets), _locate_keys(
+        text
+    )
 
 
-def _host(
+def _build_host_entry(
     name: str, variables: Variables, roles: Sequence[str], configured: Mapping[str, str], shared_ssh: object
 ) -> dict[str, Any]:
     """Return a host's entry in the document: its address, its roles, its `mesosctl_host` and its SSH settings."""
@@ -234,39 +238,41 @@ def _host(
     if not isinstance(host_settings, Mapping):
         raise InventoryError("this is not a mapping", where=f"{HOST} of {name}", fix=f"{HOST}: {{zookeeper_id: 1}}")
     if "roles" in host_settings:
-        raise InventoryError("the roles come from Ansible's groups", where=f"{HOST}.roles of {name}", fix=_groups())
+        raise InventoryError(
+            "the roles come from Ansible's groups", where=f"{HOST}.roles of {name}", fix=_describe_groups()
+        )
 
     explicit = {key: value for key, value in host_settings.items() if key != "name"}
-    host = {"address": address(name, variables), "roles": list(roles), **explicit}
+    host = {"address": host_address(name, variables), "roles": list(roles), **explicit}
 
     explicit_ssh = explicit.get("ssh") or {}
     # Any other type is reported when the document is loaded.
     if isinstance(explicit_ssh, Mapping):
         login = Login(name, variables, configured)
-        route = login.route(str(host["address"]), shared_ssh if isinstance(shared_ssh, Mapping) else {})
+        route = login.get_route_settings(str(host["address"]), shared_ssh if isinstance(shared_ssh, Mapping) else {})
         host["ssh"] = {**route, "sudo": explicit_ssh.get("user", route["user"]) != "root", **explicit_ssh}
     return host
 
 
-def address(name: str, variables: Variables) -> str:
+def host_address(name: str, variables: Variables) -> str:
     """Return the address at which Ansible reaches a host."""
-    return str(_plain(variables.get("ansible_host") or name))
+    return str(_to_plain_data(variables.get("ansible_host") or name))
 
 
-def _groups() -> str:
+def _describe_groups() -> str:
     return f"the groups are {', '.join(component.group for component in _GROUPED)}"
 
 
-def _plain(value: Any) -> Any:
+def _to_plain_data(value: Any) -> Any:
     """Return a value as plain JSON data, without Ansible's types for templates, origins and encrypted strings."""
     if isinstance(value, Mapping):
-        return {str(_plain(key)): _plain(item) for key, item in value.items()}
+        return {str(_to_plain_data(key)): _to_plain_data(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
-        return [_plain(item) for item in value]
+        return [_to_plain_data(item) for item in value]
     return json.loads(json.dumps(value, default=str))
 
 
-def _places(text: str) -> Places:
+def _locate_keys(text: str) -> Places:
     """Return the position and the path of every key and value in a YAML text, sorted by position."""
     root = parse_yaml(text, lambda mark, message: None)
     return sorted(_walk(root, ())) if root else []
@@ -283,15 +289,15 @@ def _walk(node: nodes.Node, path: KeyPath) -> Iterator[tuple[nodes.Mark, KeyPath
             yield from _walk(item, (*path[:-1], f"{path[-1]}[{index}]"))
 
 
-def _path(problem: InventoryProblem, places: Places) -> KeyPath:
+def _find_problem_path(problem: InventoryProblem, places: Places) -> KeyPath:
     """Return the path of the key or value at a problem's position."""
     mark = nodes.Mark(problem.line, problem.column)
     return next((path for place, path in reversed(places) if place <= mark), ())
 
 
-def _described(problem: InventoryProblem, places: Places) -> str:
+def _describe_problem(problem: InventoryProblem, places: Places) -> str:
     """Return the message for a problem of the document, in terms of the Ansible variable that has to be corrected."""
-    path = _path(problem, places)
+    path = _find_problem_path(problem, places)
     # A problem points at the host itself in two cases: its name is wrong, or its ZooKeeper id is missing, and so has no
     # position of its own.
     is_about_host = path[:1] == ("hosts",) and len(path) == 2
@@ -299,7 +305,7 @@ def _described(problem: InventoryProblem, places: Places) -> str:
     if lacks_id:
         path = (*path, "zookeeper_id")
 
-    lines = [f"{_variable(path)}: {printable_line(problem.message)}"]
+    lines = [f"{_describe_variable(path)}: {printable_line(problem.message)}"]
     if problem.expected:
         lines.append(f"  expected: {printable_line(problem.expected)}")
     if lacks_id:
@@ -312,7 +318,7 @@ def _described(problem: InventoryProblem, places: Places) -> str:
     return "\n".join(lines)
 
 
-def _variable(path: KeyPath) -> str:
+def _describe_variable(path: KeyPath) -> str:
     """Return the name, for messages, of the Ansible variable that a path of the document comes from."""
     if path[:1] != ("hosts",):
         return ".".join((SETTINGS, *path))

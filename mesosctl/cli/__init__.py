@@ -228,12 +228,12 @@ def root() -> None:
     from mesosctl.cli import keyboard
     from mesosctl.cli.expiry_warning import warn_of_expiry
     from mesosctl.transport import certificate_ends
-    from mesosctl.transport.prompts import asking_at
+    from mesosctl.transport.prompts import share_prompts
 
     # Every other command ends with a warning if a certificate expires soon, and may ask for SSH passwords.
     certificate_ends.forget()
     context.call_on_close(lambda: warn_of_expiry(context.invoked_subcommand))
-    context.with_resource(asking_at(keyboard.read_secret if keyboard.is_attended() else None))
+    context.with_resource(share_prompts(keyboard.read_secret if keyboard.is_attended() else None))
 
 
 def collect_less_garbage() -> None:
@@ -253,7 +253,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     error.
     """
     collect_less_garbage()
-    arguments = _with_words_as_options(sys.argv[1:] if arguments is None else list(arguments))
+    arguments = _translate_help_and_version(sys.argv[1:] if arguments is None else list(arguments))
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             # Print a question mark for a character that the terminal's encoding lacks, instead of failing.
@@ -264,10 +264,10 @@ def main(arguments: Sequence[str] | None = None) -> None:
         code = root.main(args=arguments, prog_name="mesosctl", standalone_mode=False, color=colour)
         sys.exit(code if isinstance(code, int) else 0)
     except MesosctlError as error:
-        from mesosctl.cli.screen import fitted
+        from mesosctl.cli.screen import wrap_message
         from mesosctl.support.text import printable
 
-        click.echo(fitted(printable(f"mesosctl: {error}"), err=True), err=True)
+        click.echo(wrap_message(printable(f"mesosctl: {error}"), err=True), err=True)
         sys.exit(error.exit_code)
     except click.UsageError as error:
         _suggest_nothing_destructive(error)
@@ -285,11 +285,11 @@ def main(arguments: Sequence[str] | None = None) -> None:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         sys.exit(ExitCode.OK)
     except Exception as error:
-        click.echo(f"mesosctl: internal error: {type(error).__name__}: {error}\n  {_keep(error)}", err=True)
+        click.echo(f"mesosctl: internal error: {type(error).__name__}: {error}\n  {_save_traceback(error)}", err=True)
         sys.exit(ExitCode.INTERNAL)
 
 
-def _with_words_as_options(arguments: list[str]) -> list[str]:
+def _translate_help_and_version(arguments: list[str]) -> list[str]:
     """Return the arguments with `help COMMAND` turned into `COMMAND --help`, and `version` into `--version`."""
     if arguments in (["help", "--all"], ["help", "all"]):
         return ["--help-all"]
@@ -310,7 +310,7 @@ def _suggest_nothing_destructive(error: click.UsageError) -> None:
         suggestions[:] = [name for name in suggestions if name not in DESTRUCTIVE]
 
 
-def _keep(error: Exception) -> str:
+def _save_traceback(error: Exception) -> str:
     """Write the traceback of an internal error to a temporary file, and return a line that asks to report it."""
     import tempfile
     import traceback

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from mesosctl.cli.output import changes, summary
-from mesosctl.cli.output.run_log import titles_of
+from mesosctl.cli.output.run_log import collect_stage_titles
 from mesosctl.cli.screen import echo, screen
 from mesosctl.cli.view import View
 from mesosctl.errors import ExitCode
@@ -40,11 +40,11 @@ class ClusterView(View[P, R]):
         if not plan.report or screen.hidden_by:
             return
 
-        titles = titles_of(step.stage for step in plan.steps)
+        titles = collect_stage_titles(step.stage for step in plan.steps)
         if diffs or self.session.options.verbose:
-            lines = changes.lines(plan.report, titles, diffs=diffs)
+            lines = changes.format_changes(plan.report, titles, diffs=diffs)
         else:
-            lines = changes.overview(plan.report, titles)
+            lines = changes.format_overview(plan.report, titles)
         for line in lines:
             echo(line)
 
@@ -63,8 +63,8 @@ class ReportView(ClusterView[P, R]):
     def show_result(self, plan: P, outcome: R | None) -> None:
         if self.diff and outcome:
             self.show_changes(Plan(steps=plan.steps, report=outcome.report), diffs=True)
-        if report := final_report(plan, outcome):
-            summary.show(report, self.session.options, with_text=self.has_summary(plan, outcome))
+        if report := get_final_report(plan, outcome):
+            summary.show_summary(report, self.session.options, with_text=self.has_summary(plan, outcome))
         self.show_advice(plan, outcome, self.exit_code(plan, outcome))
 
     def has_summary(self, plan: P, outcome: R | None) -> bool:
@@ -75,10 +75,10 @@ class ReportView(ClusterView[P, R]):
         """Print what to do next."""
 
     def exit_code(self, plan: P, outcome: R | None) -> ExitCode:
-        report = final_report(plan, outcome)
-        return summary.exit_code(report) if report else ExitCode.OK
+        report = get_final_report(plan, outcome)
+        return summary.choose_exit_code(report) if report else ExitCode.OK
 
 
-def final_report(plan: Plan, outcome: Outcome | None) -> Report | None:
+def get_final_report(plan: Plan, outcome: Outcome | None) -> Report | None:
     """Return the report that stands for an operation: that of the real run, or else that of the dry run."""
     return outcome.report if outcome else plan.report

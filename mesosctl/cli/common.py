@@ -22,7 +22,7 @@ from mesosctl.support.frozen import frozen
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
-_META = "mesosctl.inventory"
+_INVENTORY_KEY = "mesosctl.inventory"
 """The key in click's `meta` under which the inventory named on the command line is stored."""
 
 
@@ -44,8 +44,8 @@ def inventory_only_option(function: Function) -> Function:
 
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
-        given_path = click.get_current_context().meta.get(_META)
-        return function(*args, inventory=_inventory_path(given_path), **kwargs)
+        given_path = click.get_current_context().meta.get(_INVENTORY_KEY)
+        return function(*args, inventory=_find_inventory_or_hint(given_path), **kwargs)
 
     option = click.option(
         "-i",
@@ -60,14 +60,14 @@ def inventory_only_option(function: Function) -> Function:
     return option(inject)  # type: ignore[return-value]
 
 
-def _inventory_path(given_path: str | None) -> Path:
+def _find_inventory_or_hint(given_path: str | None) -> Path:
     """Return the inventory's path. If there is none but `mesosctl dev` is running, add a hint to the UsageError."""
     try:
         return find_inventory(given_path)
     except UsageError as error:
         from mesosctl import dev
 
-        if cluster := dev.running():
+        if cluster := dev.find_running_cluster():
             hint = f"the cluster of `mesosctl dev` needs none: see mesosctl app list, or {cluster.urls['marathon']}"
             raise UsageError(error.what, fix=f"{error.fix}\n  {hint}") from None
         raise
@@ -77,9 +77,9 @@ def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | 
     """Store the inventory from the argument or the option. This click callback fails if the two disagree."""
     if value is None:
         return
-    if ctx.meta.get(_META, value) != value:
+    if ctx.meta.get(_INVENTORY_KEY, value) != value:
         raise click.UsageError("the inventory is given twice: as an argument and with --inventory")
-    ctx.meta[_META] = value
+    ctx.meta[_INVENTORY_KEY] = value
 
 
 def _remember_output(ctx: click.Context, param: click.Parameter, output: str) -> str:
@@ -160,7 +160,7 @@ def run_options(function: Function) -> Function:
 
 def run_options_with_stages(function: Function) -> Function:
     """Like `run_options`, but --limit also accepts the names of stages, which are the phases of an installation."""
-    return _as_run_options(_RUN_OPTIONS | {"limit": _limit_option(with_stages=True)})(function)
+    return _make_run_options_decorator(_RUN_OPTIONS | {"limit": _make_limit_option(with_stages=True)})(function)
 
 
 def run_options_without(*names: str) -> Callable[[Function], Function]:
@@ -168,10 +168,10 @@ def run_options_without(*names: str) -> Callable[[Function], Function]:
 
     This is for a command in which they make no sense, or that defines them differently.
     """
-    return _as_run_options({name: option for name, option in _RUN_OPTIONS.items() if name not in names})
+    return _make_run_options_decorator({name: option for name, option in _RUN_OPTIONS.items() if name not in names})
 
 
-def _as_run_options(options: dict[str, Callable[[Any], Any]]) -> Callable[[Function], Function]:
+def _make_run_options_decorator(options: dict[str, Callable[[Any], Any]]) -> Callable[[Function], Function]:
     """Return a decorator that adds these click options, and passes their values to the command as a `RunOptions`.
 
     While the command runs, its text is hidden if --output asks for JSON or YAML.
@@ -192,7 +192,7 @@ def _as_run_options(options: dict[str, Callable[[Any], Any]]) -> Callable[[Funct
     return decorate
 
 
-def limit_words(inventory: str | None, incomplete: str, *, with_stages: bool) -> list[str]:
+def complete_limit(inventory: str | None, incomplete: str, *, with_stages: bool) -> list[str]:
     """Return the shell completions for --limit: the inventory's hosts, the roles, and optionally the stages.
 
     `inventory` is the path from the command line, if any. Only the part of `incomplete` after its last comma is
@@ -210,18 +210,18 @@ def limit_words(inventory: str | None, incomplete: str, *, with_stages: bool) ->
     return [f"{head}{comma}{name}" for name in dict.fromkeys(names) if name.startswith(last)]
 
 
-def _limit_option(*, with_stages: bool) -> Callable[[Function], Function]:
+def _make_limit_option(*, with_stages: bool) -> Callable[[Function], Function]:
     def complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
         # click stops parsing at an incomplete option, and leaves the arguments after it in `args`
-        named = ctx.meta.get(_META) or next(iter(ctx.args), None)
-        return limit_words(named, incomplete, with_stages=with_stages)
+        named = ctx.meta.get(_INVENTORY_KEY) or next(iter(ctx.args), None)
+        return complete_limit(named, incomplete, with_stages=with_stages)
 
     others = ", roles or stages" if with_stages else " or roles"
     text = f"Only these hosts (wildcards: * and ?){others}, separated by commas."
     return click.option("-l", "--limit", multiple=True, metavar="NAMES", shell_complete=complete, help=text)
 
 
-limit_option = _limit_option(with_stages=False)
+limit_option = _make_limit_option(with_stages=False)
 
 parallel_option = click.option(
     "--parallel",
@@ -278,9 +278,9 @@ def treat_termination_as_interrupt() -> None:
             signal.signal(number, signal.default_int_handler)
 
 
-def table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:
+def print_table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:
     """Print rows as aligned columns. The first row is the heading. For `fold`, see `layout.format_columns`."""
-    from mesosctl.cli.layout import columns  # not every command prints a table
+    from mesosctl.cli.layout import format_columns  # not every command prints a table
 
-    for line in columns(rows, fold):
+    for line in format_columns(rows, fold):
         echo(line)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from mesosctl.cli.screen import name_cluster
+from mesosctl.cli.screen import print_cluster_name
 from mesosctl.inspection.apps.connection import PASSWORD_VARIABLE, ClusterConnection, LocalCluster, MarathonSelection
 
 if TYPE_CHECKING:
@@ -41,12 +41,12 @@ def connect(
     return ClusterConnection(selection, ask_password=_ask_password, find_dev=_find_dev)
 
 
-def announce(connection: ClusterConnection) -> None:
+def announce_cluster(connection: ClusterConnection) -> None:
     """Print which cluster the command is about to change."""
-    name_cluster(connection.name, connection.source)
+    print_cluster_name(connection.name, connection.source)
 
 
-def host_session(
+def open_host_session(
     connection: ClusterConnection, options: RunOptions, *, needs_ssh: bool = True, uses_proxy: bool = True
 ) -> Session:
     """Return a `Session` for an operation on hosts that reaches the cluster's APIs in the same way as `connection`.
@@ -58,7 +58,7 @@ def host_session(
 
     cluster = connection.require_inventory()
     session = Session(cluster.path if needs_ssh else cluster, options, uses_proxy=uses_proxy)
-    session.context = replace(session.context, open_apis=connection.apis_factory())
+    session.context = replace(session.context, open_apis=connection.make_apis_factory())
     return session
 
 
@@ -66,7 +66,7 @@ def _find_dev() -> LocalCluster | None:
     """Return the cluster of `mesosctl dev`, or None if it is not running."""
     from mesosctl import dev
 
-    cluster = dev.running()
+    cluster = dev.find_running_cluster()
     return LocalCluster(url=cluster.urls["marathon"], has_docker=bool(cluster.docker)) if cluster else None
 
 
@@ -140,15 +140,17 @@ def complete_id(ctx: click.Context, param: click.Parameter, incomplete: str) -> 
 
     items: list[CompletionItem] = []
 
-    def ask() -> None:
+    def fetch_completions() -> None:
         params = ctx.params
         # Completion stays silent about any error. The command itself will report it.
         with suppress(Exception):
-            ids = connect(params.get("url"), params.get("inventory"), params.get("user"), params.get("ca_file")).ids()
+            ids = connect(
+                params.get("url"), params.get("inventory"), params.get("user"), params.get("ca_file")
+            ).list_ids()
             candidates = ids if incomplete.startswith("/") else [id.removeprefix("/") for id in ids]
             items.extend(CompletionItem(id) for id in candidates if id.startswith(incomplete))
 
-    thread = threading.Thread(target=ask, daemon=True)
+    thread = threading.Thread(target=fetch_completions, daemon=True)
     thread.start()
     thread.join(COMPLETION_SECONDS)
     return list(items)

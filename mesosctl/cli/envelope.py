@@ -30,7 +30,7 @@ RESULTS = {
 """The value of the field `result` for each exit code. Any other code gives `failed`."""
 
 
-def documented(action: str) -> Callable[[Callable[..., ExitCode]], Callable[..., ExitCode]]:
+def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Callable[..., ExitCode]]:
     """Return a decorator that adds -o/--output to a command, and makes sure that the requested document is printed.
 
     `action` is the value of the document's field of that name. Put the decorator right below `click.command`, so that
@@ -108,14 +108,14 @@ def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlErr
         "action": command.meta.get(_ACTION) or command.command_path.partition(" ")[2],
         "dry_run": command.params.get("dry_run", command.info_name == "plan"),
         "result": RESULTS.get(code, "failed"),
-        "error": _error_fields(error) if error else None,
+        "error": _make_error_fields(error) if error else None,
     }
     # If the reader of the output has exited, the exit code still reports the result.
     with suppress(BrokenPipeError):
         render(fields(), command.params["output"], document=lambda own: {**envelope, **own})
 
 
-def _error_fields(error: MesosctlError) -> dict[str, str]:
+def _make_error_fields(error: MesosctlError) -> dict[str, str]:
     # Use only the first line. Further lines quote definitions and files, which may contain secrets.
     message = error.what.partition("\n")[0].removesuffix(":")
     return {"message": message, "where": error.where or "", "fix": error.fix or ""}

@@ -14,16 +14,16 @@ def warn_of_expiry(command: str | None) -> None:
     """Warn on standard error about each certificate that expires soon. `command` is the name of the one that has
     run.
     """
-    if not (seen := certificate_ends.seen()):
+    if not (seen := certificate_ends.get_recorded_expiries()):
         return
     # These imports are deferred because most commands see no certificate, and start faster without them.
     from datetime import UTC, datetime
 
     from mesosctl.cli.screen import echo
-    from mesosctl.support.expiry import ending_soon
+    from mesosctl.support.expiry import find_expiring
     from mesosctl.support.text import host_list
     from mesosctl.transport import server_time
 
     fix = "" if command == "status" else f"; {FIX}"
-    for ending in ending_soon(dict(sorted(seen.items())), datetime.fromtimestamp(server_time.now(), UTC)):
+    for ending in find_expiring(dict(sorted(seen.items())), datetime.fromtimestamp(server_time.now(), UTC)):
         echo(f"warning: {host_list(ending.hosts, 60)}: {ending.message}{fix}", wrap=True, err=True)

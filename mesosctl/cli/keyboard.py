@@ -17,7 +17,7 @@ POLL = 0.1
 Pause = Callable[[], AbstractContextManager[None]]
 """Returns a context manager that takes a live display off the screen while a question is asked."""
 
-_turn = threading.Lock()
+_prompt_lock = threading.Lock()
 """Held while a question is asked, so that the threads of several hosts ask one after the other."""
 _pauses: list[Pause] = []
 
@@ -50,7 +50,7 @@ def read_secret(prompt: str, is_interrupted: Callable[[], bool]) -> str:
     """
     import select
 
-    with _turn, ExitStack() as stack:
+    with _prompt_lock, ExitStack() as stack:
         if is_interrupted():
             return ""
 

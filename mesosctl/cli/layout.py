@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from mesosctl.cli.screen import echo, width, wrapped
+from mesosctl.cli.screen import echo, get_line_width, wrap_text
 from mesosctl.support.text import printable
 
 GAP = "  "
@@ -20,7 +20,7 @@ def show_list(title: str, lines: Iterable[str]) -> None:
         echo(f"  {line}")
 
 
-def columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> Iterator[str]:
+def format_columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> Iterator[str]:
     """Yield the lines of a table with aligned columns.
 
     If the table is too wide, each row continues on an indented line. Cells are never cut, because that would make ids
@@ -31,7 +31,7 @@ def columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> Iterato
     rows = [tuple(printable(cell).replace("\n", r"\n") for cell in row) for row in rows]
     sizes = [max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True)]
 
-    room = width() + len(GAP)
+    room = get_line_width() + len(GAP)
     first_line_columns = max(1, sum(sum(sizes[: number + 1]) <= room for number in range(len(sizes))))
     if fold and first_line_columns < len(sizes):
         first_line_columns = min(first_line_columns, fold)
@@ -40,4 +40,4 @@ def columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> Iterato
         cells = [cell.ljust(size) for cell, size in zip(row, sizes, strict=True)]
         yield "".join(cells[:first_line_columns]).rstrip()
         if rest := "".join(cells[first_line_columns:]).rstrip():
-            yield wrapped(GAP + rest)
+            yield wrap_text(GAP + rest)

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from mesosctl.cli.connection import announce
-from mesosctl.cli.questions import about, confirm
+from mesosctl.cli.connection import announce_cluster
+from mesosctl.cli.questions import add_cluster_name, confirm
 from mesosctl.cli.view import MarathonView, Presenter, View
 from mesosctl.errors import ExitCode
 
@@ -39,7 +39,7 @@ def perform_on_marathon(
     presenter = Presenter(view, dry_run=dry_run)
     with presenter.reporting_errors():
         if not quiet:
-            announce(connection)
+            announce_cluster(connection)
 
         plan = operation.plan(connection)
         presenter.show_plan(plan, is_refused=plan.refusal is not None)
@@ -50,7 +50,7 @@ def perform_on_marathon(
         outcome = None
         if not dry_run:
             if plan.question and not yes:
-                confirm(about(connection.name, plan.question))
+                confirm(add_cluster_name(connection.name, plan.question))
             outcome = operation.apply(plan, connection, view.receive_event)
 
         presenter.show_result(plan, outcome)

@@ -42,7 +42,7 @@ def confirm(question: str, answer: str = "", *, preface: str = "", declined: str
             raise RefusedError(f"that is not {answer}; {declined}")
 
 
-def about(cluster: str, question: str) -> str:
+def add_cluster_name(cluster: str, question: str) -> str:
     """Return the question, prefixed with the cluster's name unless it already mentions it."""
     words = (word.strip("?,.") for word in question.split())
     return question if cluster in words else f"Cluster {cluster}: {question}"

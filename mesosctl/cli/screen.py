@@ -105,14 +105,14 @@ def echo(
     if escape:
         text = printable(text)
     if wrap:
-        text = fitted(text, err=err)
+        text = wrap_message(text, err=err)
     if colour:
         text = click.style(text, fg=colour)
 
     click.echo(text, err=err or screen.stream is sys.stderr, nl=nl, color=False if strip_colours else None)
 
 
-def width(*, err: bool = False) -> int:
+def get_line_width(*, err: bool = False) -> int:
     """Return how many characters fit into a line of the text's stream, or of standard error with `err`.
 
     There is no limit if the stream is not a terminal.
@@ -124,7 +124,7 @@ def width(*, err: bool = False) -> int:
     return shutil.get_terminal_size((sys.maxsize, 40)).columns if stream.isatty() else sys.maxsize
 
 
-def fitted(text: str, *, err: bool = False) -> str:
+def wrap_message(text: str, *, err: bool = False) -> str:
     """Return a message with its long lines wrapped and indented. Lines of quoted source code and diffs are kept
     whole.
     """
@@ -134,16 +134,16 @@ def fitted(text: str, *, err: bool = False) -> str:
         # A quoted source line is recognized by the caret below it, and a line of a diff by its first character.
         is_quoted = following.lstrip(" |").startswith("^") or click.unstyle(line).startswith(("+", "-"))
         depth = len(line) - len(line.lstrip(" "))
-        wrapped_lines.append(line if is_quoted else wrapped(line, min(depth + 2, max(depth, 4)), err=err))
+        wrapped_lines.append(line if is_quoted else wrap_text(line, min(depth + 2, max(depth, 4)), err=err))
     return "\n".join(wrapped_lines)
 
 
-def wrapped(text: str, indent: int = 2, *, err: bool = False) -> str:
+def wrap_text(text: str, indent: int = 2, *, err: bool = False) -> str:
     """Return the text wrapped at spaces to fit the terminal, with continuation lines indented by `indent`.
 
     The text may contain colours. A command in backticks is never broken, so that it can be copied.
     """
-    room = width(err=err)
+    room = get_line_width(err=err)
     if len(text) <= room:
         return text
 
@@ -184,12 +184,12 @@ def render(
 
     if output == "yaml":
         separator = "---\n" if is_one_of_many else ""
-        click.echo(separator + yaml_text(content), nl=False)
+        click.echo(separator + format_yaml(content), nl=False)
     else:
         click.echo(json.dumps(content, indent=None if is_one_of_many else 2))
 
 
-def yaml_text(document: object) -> str:
+def format_yaml(document: object) -> str:
     import json
 
     import yaml
@@ -199,7 +199,7 @@ def yaml_text(document: object) -> str:
     return yaml.safe_dump(plain, sort_keys=False, allow_unicode=True, default_flow_style=None, width=100)
 
 
-def would(change: str, output: str = "text") -> ExitCode:
+def show_would_change(change: str, output: str = "text") -> ExitCode:
     """Print "would CHANGE" for a dry run, and return the exit code for pending changes.
 
     This is for commands whose whole plan is one phrase, such as `write inventory.yaml`.
@@ -208,6 +208,6 @@ def would(change: str, output: str = "text") -> ExitCode:
     return ExitCode.CHANGES_PENDING
 
 
-def name_cluster(name: str, source: object = "") -> None:
+def print_cluster_name(name: str, source: object = "") -> None:
     """Print on standard error which cluster a command is about to change. `source` is its inventory or its address."""
     echo(f"Cluster: {name} ({source})" if source else f"Cluster: {name}", err=True)

@@ -35,12 +35,12 @@ from typing import TYPE_CHECKING
 from mesosctl.cli import envelope, questions
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output import display, summary
-from mesosctl.cli.screen import Fields, echo, name_cluster
+from mesosctl.cli.screen import Fields, echo, print_cluster_name
 from mesosctl.cli.view import Presenter, View
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.seen_certificates import look_at_certificates
+from mesosctl.inspection.seen_certificates import record_certificate_expiry
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, DeclaredCluster, Host
@@ -97,7 +97,7 @@ class Session(Events):
         self._real_run_documents: list[Fields] = []
 
         if isinstance(inventory, Path):
-            inventory = load(inventory, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
+            inventory = load_and_print_warnings(inventory, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
         self.context = self._create_context(resolve_cluster(inventory))
         ask_passwords(options)
 
@@ -151,7 +151,7 @@ class Session(Events):
 
         if not dry_run and not self._has_printed_name:
             self._has_printed_name = True
-            name_cluster(self.cluster.name, self.cluster.path)
+            print_cluster_name(self.cluster.name, self.cluster.path)
 
     def _collect_fields(self, *, dry_run: bool) -> Fields:
         """Return the fields that the session adds to the document of --output."""
@@ -192,9 +192,9 @@ class Session(Events):
 
     def _separate_from_namesake(self) -> None:
         """Give the cluster its own local folder for keys and passwords, if it shares its name with another cluster."""
-        from mesosctl.inspection.catch_up import leave_namesake
+        from mesosctl.inspection.catch_up import separate_state_folder
 
-        if note := leave_namesake(self.cluster):
+        if note := separate_state_folder(self.cluster):
             self.warn(f"note: {note}")
             self.reload()
 
@@ -239,21 +239,21 @@ class Session(Events):
         with replace(self.context, action=action).open_run() as run:
             try:
                 yield run
-                look_at_certificates(run)
+                record_certificate_expiry(run)
             except KeyboardInterrupt:
                 run.report.interrupted = True
 
     def look_at_certificates(self) -> None:
         """Read when the hosts' certificates expire, so that a command without a `run` can warn of it too."""
         with replace(self.context, action="look at").open_run() as run:
-            look_at_certificates(run)
+            record_certificate_expiry(run)
 
     def status(self) -> ClusterStatus:
         """Ask the hosts what runs on them. If this machine turns out to be out of date, catch up and ask again."""
-        from mesosctl.inspection.status import gather, with_disasters
+        from mesosctl.inspection.status import gather_status, with_disasters
 
         with self.run("status") as run:
-            status = with_disasters(run, gather(run))
+            status = with_disasters(run, gather_status(run))
         if run.report.interrupted:
             raise KeyboardInterrupt
 
@@ -282,12 +282,12 @@ class Session(Events):
     ) -> AbstractContextManager[ReportListener]:
         return display.watch(title, hosts, stages, self.options, quiet=quiet)
 
-    def ran(self, report: Report, *, writes: bool) -> None:
+    def on_run_finished(self, report: Report, *, writes: bool) -> None:
         """Keep the report of a finished run for the command's JSON or YAML document, if one was requested."""
         if envelope.is_requested():
             runs = self._real_run_documents if writes else self._dry_run_documents
             # The document is made now, because the operation may add later runs to this report.
-            runs.append(summary.document(report))
+            runs.append(summary.build_document(report))
 
     def say(self, text: str) -> None:
         echo(text, wrap=True)
@@ -296,7 +296,7 @@ class Session(Events):
         echo(text, wrap=True, err=True)
 
     def confirm(self, question: str, answer: str) -> None:
-        questions.confirm(questions.about(self.cluster.name, question), answer)
+        questions.confirm(questions.add_cluster_name(self.cluster.name, question), answer)
 
 
 def ask_passwords(options: RunOptions) -> None:
@@ -309,7 +309,7 @@ def ask_passwords(options: RunOptions) -> None:
         typed[Purpose.SUDO] = questions.ask_secret("sudo password", fix=fix)
 
 
-def load(
+def load_and_print_warnings(
     inventory: Path, *, require_secrets: bool = True, uses_proxy: bool = True, copies_secrets: bool = True
 ) -> DeclaredCluster:
     """Read an inventory, print its warnings to standard error, and return its cluster. Raises InvalidInventory."""

@@ -24,7 +24,7 @@ Document = dict[str, Any]
 Struct = TypeVar("Struct")
 
 
-def decoded(document: object, kind: type[Struct], server: str) -> Struct:
+def decode_answer(document: object, kind: type[Struct], server: str) -> Struct:
     """Convert the JSON of a response to the type `kind`. Raises MarathonError, naming `server`, if it does not fit."""
     try:
         return msgspec.convert(document, kind)

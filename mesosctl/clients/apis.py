@@ -55,7 +55,7 @@ class ClusterApis:
             return self._login
         from mesosctl.clients import endpoints
 
-        return endpoints.login(self.cluster)
+        return endpoints.find_login(self.cluster)
 
     @functools.cached_property
     def marathon(self) -> MarathonClient:
@@ -65,8 +65,8 @@ class ClusterApis:
         if self.cluster and not urls:
             from mesosctl.clients import endpoints
 
-            urls = endpoints.urls(self.cluster)
-        return MarathonClient([self._server(url, self.login) for url in urls])
+            urls = endpoints.list_marathon_urls(self.cluster)
+        return MarathonClient([self._connect_to_server(url, self.login) for url in urls])
 
     def master(self) -> Master:
         """Return a client of the leading Mesos master."""
@@ -74,37 +74,40 @@ class ClusterApis:
         from mesosctl.clients.master import Master
         from mesosctl.model import Role
 
-        login = endpoints.login(self.cluster, Role.MASTER) if self.cluster else None
-        return Master(lambda url: self._server(url, login), endpoints.masters(self.cluster) if self.cluster else [])
+        login = endpoints.find_login(self.cluster, Role.MASTER) if self.cluster else None
+        return Master(
+            lambda url: self._connect_to_server(url, login),
+            endpoints.list_master_urls(self.cluster) if self.cluster else [],
+        )
 
     def trash(self) -> Trash:
         """Return a client of the agents' trash, in which they keep destroyed volumes."""
         from mesosctl.clients.trash import Trash
 
         assert self.cluster
-        return Trash(self.cluster, self._to_agents(self.cluster))
+        return Trash(self.cluster, self._make_agent_connector(self.cluster))
 
     def agent_reports(self, hosts: Sequence[Host]) -> list[AgentReport]:
         """Ask the agents of these hosts for their tasks and volumes."""
         from mesosctl.clients.volumes import ask_agents
 
         assert self.cluster
-        return ask_agents(self.cluster, self._to_agents(self.cluster), hosts)
+        return ask_agents(self.cluster, self._make_agent_connector(self.cluster), hosts)
 
     def close(self) -> None:
         """Close the SSH connections, if any were opened."""
         if routes := self.__dict__.get("_routes"):
             routes.close()
 
-    def _to_agents(self, cluster: DeclaredCluster) -> Connect:
+    def _make_agent_connector(self, cluster: DeclaredCluster) -> Connect:
         """Return a function that connects to the agent at a URL, with the credentials for that agent."""
         from mesosctl.clients import endpoints
 
         # Create the cached routes now, because several threads will use them at once.
         _ = self._routes
-        return lambda url: self._server(url, endpoints.agent_login(cluster, url))
+        return lambda url: self._connect_to_server(url, endpoints.find_agent_login(cluster, url))
 
-    def _server(self, url: str, login: Login | None) -> HttpServer:
+    def _connect_to_server(self, url: str, login: Login | None) -> HttpServer:
         """Return a client of the server at `url` that trusts the cluster's CA and reaches the server by the right
         route.
         """
@@ -117,14 +120,14 @@ class ClusterApis:
         if not self._ca_file:
             endpoints.require_vault(self.cluster)
         dial = self._routes.dial
-        authorities = endpoints.authorities(self.cluster)
-        advice = {} if self._ca_file else endpoints.advice(self.cluster)
-        renew = functools.partial(self._renewed, self.cluster, url, login)
+        authorities = endpoints.get_ca_certificates(self.cluster)
+        advice = {} if self._ca_file else endpoints.build_connection_advice(self.cluster)
+        renew = functools.partial(self._reconnect_with_new_secrets, self.cluster, url, login)
         return HttpServer(
             url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial, advice=advice, renew=renew
         )
 
-    def _renewed(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
+    def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
         """Return a client that has newer certificates and passwords than `former`, or None if there are none.
 
         This is called when a server's certificate is not trusted. Subclasses may look for newer secrets. This class

@@ -50,7 +50,7 @@ class DockerSession:
         self._host = host
         self._container = container
         self._dial = f"exec {shlex.join(docker)} system dial-stdio"
-        self._turn = threading.Lock()
+        self._control_lock = threading.Lock()
         self._id = ""
         self._exit_code: int | None = None
 
@@ -62,15 +62,17 @@ class DockerSession:
         terminal = {"Tty": self._has_terminal, "ConsoleSize": size}
         streams = {"AttachStdin": True, "AttachStdout": True, "AttachStderr": True}
         process = {"Cmd": list(command), "Env": [f"{name}={value}" for name, value in variables.items()]}
-        self._id = self._ask("POST", f"/containers/{self._container}/exec", {**process, **streams, **terminal})["Id"]
+        self._id = self._call_engine("POST", f"/containers/{self._container}/exec", {**process, **streams, **terminal})[
+            "Id"
+        ]
 
         # The response to this request does not end. After its headers, the connection carries the command's streams.
         self._pipe = self._transport.connect(self._host).pipe(self._dial)
-        self._pipe.write(_request("POST", f"/exec/{self._id}/start", terminal))
+        self._pipe.write(_encode_request("POST", f"/exec/{self._id}/start", terminal))
         response = b""
         while _END_OF_HEAD not in response and (piece := self._pipe.read()):
             response += piece
-        self._unread = self._body(response, self._pipe.errors)
+        self._unread = self._extract_body(response, self._pipe.errors)
 
         if size:
             # Docker before version 23 ignores ConsoleSize.
@@ -81,9 +83,9 @@ class DockerSession:
 
         Raises MesosctlError if the command could not be started.
         """
-        for is_stderr, data in self._pieces():
+        for is_stderr, data in self._read_output_pieces():
             if data.startswith(_NOT_STARTED) and not self._inspect()["Pid"]:
-                raise self._start_failure(data.decode(errors="replace").strip())
+                raise self._make_start_error(data.decode(errors="replace").strip())
             yield is_stderr, data
         wait_until(self._has_ended, timeout=_PATIENCE_SECONDS, interval=0.1)
 
@@ -118,7 +120,7 @@ class DockerSession:
         finally:
             self._transport.close()
 
-    def _pieces(self) -> Iterator[tuple[bool, bytes]]:
+    def _read_output_pieces(self) -> Iterator[tuple[bool, bytes]]:
         """Yield `(is_stderr, data)` for the output as it arrives.
 
         With a terminal, the output is one raw stream. Without one, it consists of frames that each begin with `_FRAME`.
@@ -137,7 +139,7 @@ class DockerSession:
                 buffered = buffered[end:]
             piece = self._pipe.read()
 
-    def _start_failure(self, report: str) -> MesosctlError:
+    def _make_start_error(self, report: str) -> MesosctlError:
         """Return the error for the engine's report that the command could not start."""
         reason = next((reason for phrase, reason in _CANNOT_RUN.items() if phrase in report), None)
         return CannotRunError(self._program, reason) if reason else SessionError(report, where=self._host.name)
@@ -148,12 +150,12 @@ class DockerSession:
         return self._exit_code is not None
 
     def _inspect(self) -> Json:
-        return self._ask("GET", f"/exec/{self._id}/json")
+        return self._call_engine("GET", f"/exec/{self._id}/json")
 
     def _resize(self, size: Size) -> None:
         # The command may have just exited.
         with suppress(SessionError):
-            self._ask("POST", f"/exec/{self._id}/resize?h={size[0]}&w={size[1]}")
+            self._call_engine("POST", f"/exec/{self._id}/resize?h={size[0]}&w={size[1]}")
 
     def _kill(self, name: str) -> None:
         """Send the signal with this name to the command's process group, if the command is still running.
@@ -164,18 +166,18 @@ class DockerSession:
         with suppress(MesosctlError):
             state = self._inspect()
             if state["Running"] and (pid := int(state["Pid"])) > 1:
-                with self._turn:
+                with self._control_lock:
                     self._control.upload(f"kill -s {name} -- -{pid} || kill -s {name} {pid}", ())
 
-    def _ask(self, method: str, path: str, body: Json | None = None) -> Json:
+    def _call_engine(self, method: str, path: str, body: Json | None = None) -> Json:
         """Send a request to the engine over the second connection, and return the JSON of its response."""
-        with self._turn:
+        with self._control_lock:
             pipe = self._control.pipe(self._dial)
-            pipe.write(_request(method, path, body))
+            pipe.write(_encode_request(method, path, body))
             answer = b"".join(iter(pipe.read, b""))
-        return dict(json.loads(self._body(answer, pipe.errors) or "{}"))
+        return dict(json.loads(self._extract_body(answer, pipe.errors) or "{}"))
 
-    def _body(self, answer: bytes, errors: str) -> bytes:
+    def _extract_body(self, answer: bytes, errors: str) -> bytes:
         """Return the body of an HTTP response. Raises SessionError unless its status is 2xx.
 
         `errors` is the standard error of Docker's client, which is reported if the body is empty.
@@ -192,7 +194,7 @@ class DockerSession:
         )
 
 
-def _request(method: str, path: str, body: Json | None) -> bytes:
+def _encode_request(method: str, path: str, body: Json | None) -> bytes:
     """Return an HTTP request. It uses HTTP/1.0, so that the response is not chunked and ends with the connection."""
     content = "" if body is None else json.dumps(body)
     headers = f"Host: docker\r\nContent-Type: application/json\r\nContent-Length: {len(content)}"

@@ -12,35 +12,35 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OBTAIN, OPERATOR, agent_principal
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 from mesosctl.transport.http import Login
 
 
-def urls(cluster: DeclaredCluster) -> list[str]:
+def list_marathon_urls(cluster: DeclaredCluster) -> list[str]:
     """Return the URLs of all Marathons, in the inventory's order. Raises UsageError if there is none."""
     hosts = cluster.with_role(Role.MARATHON)
     if not hosts:
         raise UsageError(
             "no host has the role marathon", where=str(cluster.path), fix="give a host that role, or use --marathon URL"
         )
-    return [url(cluster, host, Role.MARATHON) for host in hosts]
+    return [build_service_url(cluster, host, Role.MARATHON) for host in hosts]
 
 
-def masters(cluster: DeclaredCluster) -> list[str]:
-    return [url(cluster, host, Role.MASTER) for host in cluster.with_role(Role.MASTER)]
+def list_master_urls(cluster: DeclaredCluster) -> list[str]:
+    return [build_service_url(cluster, host, Role.MASTER) for host in cluster.with_role(Role.MASTER)]
 
 
-def url(cluster: DeclaredCluster, host: Host, role: Role) -> str:
+def build_service_url(cluster: DeclaredCluster, host: Host, role: Role) -> str:
     """Return the URL of the Mesos master, Mesos agent or Marathon on a host, depending on `role`."""
     if role is Role.MARATHON:
         port, tls = cluster.marathon.client_port, cluster.marathon.https_only
     else:
         port = cluster.mesos.master.port if role is Role.MASTER else cluster.mesos.agent.port
         tls = bool(cluster.mesos.tls) and not cluster.moving
-    return f"{'https' if tls else 'http'}://{bracketed(host.address)}:{port}"
+    return f"{'https' if tls else 'http'}://{bracket_ipv6(host.address)}:{port}"
 
 
-def authorities(cluster: DeclaredCluster | None) -> str:
+def get_ca_certificates(cluster: DeclaredCluster | None) -> str:
     """Return the PEM certificates that verify the cluster's servers, or "" if the system's CAs do."""
     return (cluster and cluster.mesos.tls and cluster.mesos.tls.ca) or ""
 
@@ -55,7 +55,7 @@ def require_vault(cluster: DeclaredCluster) -> None:
         )
 
 
-def advice(cluster: DeclaredCluster) -> dict[str, str]:
+def build_connection_advice(cluster: DeclaredCluster) -> dict[str, str]:
     """Return advice for connection failures that may be due to outdated data on this machine, by the failure's
     cause.
     """
@@ -74,7 +74,7 @@ def _advice_on_security(cluster: DeclaredCluster) -> dict[str, str]:
     return {"connection-lost": "if the cluster was secured, this inventory is out of date; see: mesosctl status"}
 
 
-def login(cluster: DeclaredCluster, role: Role = Role.MARATHON) -> Login | None:
+def find_login(cluster: DeclaredCluster, role: Role = Role.MARATHON) -> Login | None:
     """Return the credentials for the service of a role, or None if there are none to send.
 
     For masters and agents, these are the first of the inventory's Mesos credentials.
@@ -93,12 +93,12 @@ def login(cluster: DeclaredCluster, role: Role = Role.MARATHON) -> Login | None:
     return Login(principal, secret.reveal())
 
 
-def logins(cluster: DeclaredCluster, url: str) -> tuple[Login | None, ...]:
+def list_possible_logins(cluster: DeclaredCluster, url: str) -> tuple[Login | None, ...]:
     """Return three credentials: those for Marathon, those for a master, and those for an agent at `url`."""
-    return login(cluster), login(cluster, Role.MASTER), agent_login(cluster, url)
+    return find_login(cluster), find_login(cluster, Role.MASTER), find_agent_login(cluster, url)
 
 
-def agent_login(cluster: DeclaredCluster, agent_url: str) -> Login | None:
+def find_agent_login(cluster: DeclaredCluster, agent_url: str) -> Login | None:
     """Return the credentials to send to the agent at a URL.
 
     Root on the agent's host can read them. So in a secured cluster, each agent gets a password that is valid nowhere
@@ -108,5 +108,5 @@ def agent_login(cluster: DeclaredCluster, agent_url: str) -> Login | None:
     if vault and not cluster.moving and target.port == cluster.mesos.agent.port:
         for host in cluster.with_role(Role.AGENT):
             if target.hostname in [alias.lower() for alias in host.aliases] and vault.is_confined(host.name):
-                return Login(OPERATOR, vault.derived_passwords(agent_principal(host.name))[0])
-    return login(cluster, Role.AGENT)
+                return Login(OPERATOR, vault.derive_passwords(agent_principal(host.name))[0])
+    return find_login(cluster, Role.AGENT)

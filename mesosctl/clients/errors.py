@@ -48,7 +48,9 @@ class Locked(RefusedError):
     """A deployment of the same app is in progress."""
 
 
-def failure(answer: HttpAnswer, where: str, sent: object = None, *, has_login: bool = False) -> MesosctlError:
+def make_marathon_error(
+    answer: HttpAnswer, where: str, sent: object = None, *, has_login: bool = False
+) -> MesosctlError:
     """Return the error for a response whose status is 400 or higher.
 
     `where` is the server's URL. `sent` is the JSON of the request, which helps to explain an invalid definition.
@@ -64,11 +66,11 @@ def failure(answer: HttpAnswer, where: str, sent: object = None, *, has_login: b
     )
 
     if answer.status == 409 and body.get("deployments"):
-        return _locked(body["deployments"], where)
+        return _make_locked_error(body["deployments"], where)
     if answer.status == 409:
         return Exists(message, where=where)
     if answer.status in (400, 422):
-        return refused({**body, "message": message}, where, sent)
+        return make_definition_error({**body, "message": message}, where, sent)
     if answer.status == 401 and has_login:
         fix = "check the name and the password (--user, $MESOSCTL_PASSWORD); an admin can set a new one"
         return MarathonError("refused the login: the name or the password is wrong", where=where, fix=fix)
@@ -87,17 +89,17 @@ def failure(answer: HttpAnswer, where: str, sent: object = None, *, has_login: b
     return MarathonError(f"{message} (status {answer.status})", where=where)
 
 
-def refused(body: dict[str, Any], where: str, sent: object = None) -> InvalidDefinition:
+def make_definition_error(body: dict[str, Any], where: str, sent: object = None) -> InvalidDefinition:
     """Return the error for an invalid definition, with a line for each wrong field that Marathon's JSON `body`
     lists.
     """
-    details = _details(body, sent)
+    details = _describe_wrong_fields(body, sent)
     # Marathon's own headline says little, and speaks of JSON even if the file was YAML.
     message = "the definition is not valid" if details else str(body["message"])
     return InvalidDefinition("\n".join([f"{message}:", *details]) if details else message, where=where)
 
 
-def _locked(deployments: Iterable[Any], where: str) -> Locked:
+def _make_locked_error(deployments: Iterable[Any], where: str) -> Locked:
     ids = [str(deployment.get("id")) for deployment in deployments if isinstance(deployment, dict)]
     return Locked(
         f"an earlier deployment is still in progress: {', '.join(ids)}",
@@ -106,10 +108,10 @@ def _locked(deployments: Iterable[Any], where: str) -> Locked:
     )
 
 
-def _details(body: dict[str, Any], sent: object) -> list[str]:
+def _describe_wrong_fields(body: dict[str, Any], sent: object) -> list[str]:
     """Return a line for each wrong field, such as `  /container/docker/image: must not be empty`."""
     from mesosctl.shared.marathon_model import Violation  # commands that succeed start faster without these
-    from mesosctl.shared.marathon_model.type_errors import explain
+    from mesosctl.shared.marathon_model.type_errors import explain_violation
 
     details = body.get("details")
     if isinstance(details, str):
@@ -120,12 +122,12 @@ def _details(body: dict[str, Any], sent: object) -> list[str]:
         if isinstance(detail, dict):
             path, errors = str(detail.get("path") or "/"), detail.get("errors") or []
             errors = errors if isinstance(errors, list) else [errors]
-            violations = [explain(Violation(path, _one(error)), sent) for error in errors]
+            violations = [explain_violation(Violation(path, _extract_error_text(error)), sent) for error in errors]
             messages = "; ".join(violation.message for violation in violations)
             lines.append(f"  {violations[0].path if violations else path}: {messages}")
     return lines
 
 
-def _one(error: object) -> str:
+def _extract_error_text(error: object) -> str:
     """Return the text of one validation error, which is either a string or an object with the field `error`."""
     return str(error.get("error", error)) if isinstance(error, dict) else str(error)

@@ -12,7 +12,7 @@ from collections import defaultdict
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
-from mesosctl.clients.answers import LogPart, decoded
+from mesosctl.clients.answers import LogPart, decode_answer
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import Json, MarathonClient
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunState, RunStatus
@@ -51,13 +51,13 @@ class JobClient:
                 where=self.marathon.url,
                 fix="jobs need the Marathon of this release; see `mesosctl upgrade`",
             ) from None
-        return self._decoded(answer, list[JobStatus])
+        return self._decode(answer, list[JobStatus])
 
     def job(self, id: str, *embed: str) -> JobStatus:
         """Return a job. Raises NotFound if there is none with this id."""
-        return self._decoded(self._ask_about(id, "GET", _path(id), embed=list(embed)), JobStatus)
+        return self._decode(self._request_for_job(id, "GET", _build_path(id), embed=list(embed)), JobStatus)
 
-    def completed(self, job: Json, *, exists: bool) -> JobStatus:
+    def preview_put(self, job: Json, *, exists: bool) -> JobStatus:
         """Return the job as `put` would store it, with its defaults, but store nothing. Raises InvalidDefinition."""
         return self._put(job, exists=exists, dry_run=True)
 
@@ -67,7 +67,7 @@ class JobClient:
 
     def destroy(self, id: str, *, stop_runs: bool) -> None:
         """Delete a job. If it has active runs, stop them if `stop_runs` is set, and otherwise raise Exists."""
-        self._ask_about(id, "DELETE", _path(id), stopCurrentJobRuns=str(stop_runs).lower())
+        self._request_for_job(id, "DELETE", _build_path(id), stopCurrentJobRuns=str(stop_runs).lower())
 
     def start(self, id: str) -> RunStatus:
         """Start a run of a job.
@@ -76,21 +76,23 @@ class JobClient:
         another Marathon while the leader changes.
         """
         suffix = "".join(random.choices(string.ascii_letters + string.digits, k=5))
-        return self._decoded(self._ask_about(id, "POST", _path(id, "runs"), idSuffix=suffix), RunStatus)
+        return self._decode(self._request_for_job(id, "POST", _build_path(id, "runs"), idSuffix=suffix), RunStatus)
 
     def run(self, id: str, run_id: str) -> RunStatus:
         """Return a run of a job, whether it is active or has finished."""
-        return self._decoded(self._ask_about(id, "GET", _path(id, "runs", run_id), embed="history"), RunStatus)
+        return self._decode(
+            self._request_for_job(id, "GET", _build_path(id, "runs", run_id), embed="history"), RunStatus
+        )
 
     def stop(self, id: str, run_id: str) -> None:
-        self._ask_about(id, "POST", _path(id, "runs", run_id, "actions", "stop"))
+        self._request_for_job(id, "POST", _build_path(id, "runs", run_id, "actions", "stop"))
 
     def log(self, id: str, task: str, file: str, **position: int) -> LogPart:
         return self.marathon.log_part(f"job:{id}", task, file, **position)
 
     def deploy_group(self) -> str | None:
         """Return the user's first group if the user's account is of the kind `deploy`, and otherwise None."""
-        login = self._ask_about(None, "GET", "/v2/login").get("login") or {}
+        login = self._request_for_job(None, "GET", "/v2/login").get("login") or {}
         return str(login["groups"][0]) if login.get("kind") == "deploy" else None
 
     def _put(self, job: Json, *, exists: bool, dry_run: bool) -> JobStatus:
@@ -98,9 +100,9 @@ class JobClient:
             id, method, path = job["id"], "PUT", f"{_WITH_SCHEDULES}/{quote(job['id'], safe='')}"
         else:
             id, method, path = None, "POST", _WITH_SCHEDULES
-        return self._decoded(self._ask_about(id, method, path, job, dryRun=str(dry_run).lower()), JobStatus)
+        return self._decode(self._request_for_job(id, method, path, job, dryRun=str(dry_run).lower()), JobStatus)
 
-    def _ask_about(self, id: str | None, method: str, path: str, body: object = None, **query: object) -> Any:
+    def _request_for_job(self, id: str | None, method: str, path: str, body: object = None, **query: object) -> Any:
         """Send a request about the job `id`, and return the JSON of the response.
 
         A 404 may mean a Marathon without jobs, an unknown job or an unknown run. The list of jobs is then fetched, so
@@ -112,10 +114,12 @@ class JobClient:
             job_ids = [job.id for job in self.jobs()]
             if id is None or id in job_ids:
                 raise
-            raise NotFound(f"Job '{id}' does not exist", where=self.marathon.url, fix=_advice(id, job_ids)) from None
+            raise NotFound(
+                f"Job '{id}' does not exist", where=self.marathon.url, fix=_suggest_job(id, job_ids)
+            ) from None
 
-    def _decoded(self, answer: object, kind: type[Answer]) -> Answer:
-        return decoded(answer, kind, self.marathon.url)
+    def _decode(self, answer: object, kind: type[Answer]) -> Answer:
+        return decode_answer(answer, kind, self.marathon.url)
 
 
 def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:
@@ -130,7 +134,7 @@ def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:
     return dict(runs)
 
 
-def _advice(id: str, known: list[str]) -> str:
+def _suggest_job(id: str, known: list[str]) -> str:
     """Return a hint for an unknown job id, which names similar ids if there are any."""
     import difflib
 
@@ -138,5 +142,5 @@ def _advice(id: str, known: list[str]) -> str:
     return f"did you mean {' or '.join(similar)}?" if similar else "see: mesosctl job list"
 
 
-def _path(*parts: str) -> str:
+def _build_path(*parts: str) -> str:
     return "/".join((_JOBS, *(quote(part, safe="") for part in parts)))

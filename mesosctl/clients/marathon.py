@@ -29,9 +29,9 @@ from mesosctl.clients.answers import (
     Spec,
     Struct,
     Verbatim,
-    decoded,
+    decode_answer,
 )
-from mesosctl.clients.errors import Forbidden, MarathonError, NoSuchMethod, NotFound, Unavailable, failure
+from mesosctl.clients.errors import Forbidden, MarathonError, NoSuchMethod, NotFound, Unavailable, make_marathon_error
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers import ports, verdict
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
@@ -86,7 +86,7 @@ class MarathonClient:
         url = info.master_url or info.config.mesos_leader_ui_url
         return url.rstrip("/") if url else None
 
-    def responding(self) -> HttpServer:
+    def find_responding_server(self) -> HttpServer:
         """Return the first server that responds to a ping, or else the last one, for a request that is sent only
         once.
         """
@@ -108,12 +108,12 @@ class MarathonClient:
         """Return the apps whose id contains `id` and that match the selector `label`, such as `tier==web`."""
         query: Json = {name: value for name, value in (("id", id), ("label", label)) if value}
         query["embed"] = [f"apps.{part}" for part in embed]
-        return [self._shown(AppAnswer, app) for app in self._listed("/v2/apps", "apps", query)]
+        return [self._decode_shown_spec(AppAnswer, app) for app in self._get_list_field("/v2/apps", "apps", query)]
 
     def app(self, id: str) -> ShownSpec:
         """Return an app with its tasks, deployments, last failure and diagnosis. Raises NotFound."""
-        answer = self._object(f"/v2/apps{_path(id)}", {"embed": [f"app.{part}" for part in STATE]})
-        return self._shown(AppAnswer, answer.get("app"))
+        answer = self._get_object(f"/v2/apps{_quote_id(id)}", {"embed": [f"app.{part}" for part in STATE]})
+        return self._decode_shown_spec(AppAnswer, answer.get("app"))
 
     def definitions(self) -> list[Spec]:
         """Return the definitions of all apps and pods."""
@@ -121,43 +121,43 @@ class MarathonClient:
 
     def versions(self, id: str) -> list[str]:
         """Return the versions of an app, the newest first."""
-        return decoded(self._listed(f"/v2/apps{_path(id)}/versions", "versions"), list[str], self.url)
+        return decode_answer(self._get_list_field(f"/v2/apps{_quote_id(id)}/versions", "versions"), list[str], self.url)
 
     def app_at(self, id: str, version: str) -> Spec:
         """Return the definition that an app had in a version. Raises NotFound."""
-        return self._object(f"/v2/apps{_path(id)}/versions/{quote(version)}")
+        return self._get_object(f"/v2/apps{_quote_id(id)}/versions/{quote(version)}")
 
     def group(self, id: str) -> Spec:
         """Return the definition of a group. Raises NotFound."""
-        return self._object(f"/v2/groups{_path(id)}")
+        return self._get_object(f"/v2/groups{_quote_id(id)}")
 
     def pods(self) -> list[ShownSpec]:
         try:
-            return [self._shown(PodAnswer, status) for status in self._array("/v2/pods/::status")]
+            return [self._decode_shown_spec(PodAnswer, status) for status in self._get_array("/v2/pods/::status")]
         except NotFound:  # a Marathon without pods
             return []
 
     def pod(self, id: str) -> ShownSpec:
         """Return a pod with its state. Raises NotFound."""
-        return self._shown(PodAnswer, self._object(f"/v2/pods{_path(id)}::status"))
+        return self._decode_shown_spec(PodAnswer, self._get_object(f"/v2/pods{_quote_id(id)}::status"))
 
     def pod_versions(self, id: str) -> list[str]:
         """Return the versions of a pod, the newest first."""
-        return sorted(self._get(list[str], f"/v2/pods{_path(id)}::versions"), reverse=True)
+        return sorted(self._get(list[str], f"/v2/pods{_quote_id(id)}::versions"), reverse=True)
 
     def pod_at(self, id: str, version: str) -> Spec:
         """Return the definition that a pod had in a version. Raises NotFound."""
-        return self._object(f"/v2/pods{_path(id)}::versions/{quote(version)}")
+        return self._get_object(f"/v2/pods{_quote_id(id)}::versions/{quote(version)}")
 
     def history(self, id: str) -> list[Verbatim[EventAnswer]]:
         """Return the recent events of an app or a pod, the oldest first. The list is empty if Marathon keeps no
         history.
         """
         try:
-            documents = self._listed("/v2/history", "events", {"id": id})
+            documents = self._get_list_field("/v2/history", "events", {"id": id})
         except NotFound:
             return []
-        events = (Verbatim(decoded(document, EventAnswer, self.url), document) for document in documents)
+        events = (Verbatim(decode_answer(document, EventAnswer, self.url), document) for document in documents)
         return [event for event in events if event.answer.id == id]
 
     def log_sources(self, id: str) -> list[LogSourceAnswer] | None:
@@ -166,7 +166,9 @@ class MarathonClient:
         Return None if Marathon serves no logs for this id.
         """
         try:
-            return decoded(self._listed("/v2/logs/sources", "sources", {"id": id}), list[LogSourceAnswer], self.url)
+            return decode_answer(
+                self._get_list_field("/v2/logs/sources", "sources", {"id": id}), list[LogSourceAnswer], self.url
+            )
         except NotFound:
             return None
 
@@ -178,15 +180,15 @@ class MarathonClient:
         return self._get(LogPart, "/v2/logs", {"id": id, "instance": task, "file": file, **position})
 
     def deployments(self) -> list[DeploymentAnswer]:
-        return decoded(self._array("/v2/deployments"), list[DeploymentAnswer], self.url)
+        return decode_answer(self._get_array("/v2/deployments"), list[DeploymentAnswer], self.url)
 
     def queue(self) -> list[QueueAnswer]:
         return [item.answer for item in self.queue_verbatim()]
 
     def queue_verbatim(self) -> list[Verbatim[QueueAnswer]]:
         """Return the entries of the launch queue, each with its original JSON."""
-        items = self._listed("/v2/queue", "queue", {"embed": "diagnosis"})
-        return [Verbatim(decoded(item, QueueAnswer, self.url), item) for item in items]
+        items = self._get_list_field("/v2/queue", "queue", {"embed": "diagnosis"})
+        return [Verbatim(decode_answer(item, QueueAnswer, self.url), item) for item in items]
 
     def overview(self, id: str) -> AppOverview | None:
         """Return the overview of an app or a pod, or None from Apache Marathon and mesosctl's releases before 0.4."""
@@ -211,40 +213,40 @@ class MarathonClient:
         Return None from Apache Marathon and mesosctl's releases before 0.4.
         """
         try:
-            answer = self._ask("POST", verdict.PATH, msgspec.to_builtins(change), is_repeatable=True)
+            answer = self._send_request("POST", verdict.PATH, msgspec.to_builtins(change), is_repeatable=True)
         # Those releases of mesosctl answer 403 for an unknown route unless the user is an admin.
         except (NotFound, NoSuchMethod, Forbidden):
             return None
-        return decoded(self._json(answer), verdict.Verdict, self.url)
+        return decode_answer(self._parse_json(answer), verdict.Verdict, self.url)
 
     def create(self, definition: Spec, *, force: bool = False) -> Deployment:
         """Create an app. Raises Exists if its id is taken."""
-        return self._change("POST", "/v2/apps", definition, {"force": force})
+        return self._request_change("POST", "/v2/apps", definition, {"force": force})
 
     def update(self, id: str, definition: Spec, *, force: bool = False, whole: bool = False) -> Deployment:
         """Change an app. Fields that the definition omits keep their values, or with `whole` are reset to their
         defaults.
         """
         query = {"force": force, "partialUpdate": not whole}
-        return self._change("PUT", f"/v2/apps{_path(id)}", {**definition, "id": id}, query)
+        return self._request_change("PUT", f"/v2/apps{_quote_id(id)}", {**definition, "id": id}, query)
 
     def replace_apps(self, definitions: Sequence[Spec], *, force: bool = False) -> Deployment:
         """Create or replace apps in one deployment. If Marathon refuses one, it changes none."""
-        return self._change("PUT", "/v2/apps", list(definitions), {"force": force, "partialUpdate": False})
+        return self._request_change("PUT", "/v2/apps", list(definitions), {"force": force, "partialUpdate": False})
 
     def cancel(self, deployment: str) -> Deployment:
         """Cancel a deployment, and return the new one that undoes it and destroys what it created. Raises NotFound."""
-        return self._change("DELETE", f"/v2/deployments/{quote(deployment)}", None, {})
+        return self._request_change("DELETE", f"/v2/deployments/{quote(deployment)}", None, {})
 
     def abandon(self, deployment: str) -> None:
         """End a deployment, and leave its definitions and instances as they are. Raises NotFound."""
-        self._ask("DELETE", f"/v2/deployments/{quote(deployment)}", query={"force": "true"})
+        self._send_request("DELETE", f"/v2/deployments/{quote(deployment)}", query={"force": "true"})
 
     def restart(self, id: str, *, force: bool = False) -> Deployment:
-        return self._change("POST", f"/v2/apps{_path(id)}/restart", None, {"force": force})
+        return self._request_change("POST", f"/v2/apps{_quote_id(id)}/restart", None, {"force": force})
 
     def destroy(self, id: str, *, force: bool = False) -> Deployment:
-        return self._change("DELETE", f"/v2/apps{_path(id)}", None, {"force": force})
+        return self._request_change("DELETE", f"/v2/apps{_quote_id(id)}", None, {"force": force})
 
     def reset_delay(self, id: str) -> None:
         """Let an app or a pod that has been crashing start at once. Raises NotFound if no instance waits."""
@@ -252,45 +254,47 @@ class MarathonClient:
 
     def kill(self, tasks: Sequence[str], *, scale: bool = False, force: bool = False) -> None:
         """Kill tasks. They are replaced, or with `scale` their apps have fewer instances from then on."""
-        self._ask("POST", "/v2/tasks/delete", {"ids": list(tasks)}, _query({"scale": scale, "force": force}))
+        self._send_request(
+            "POST", "/v2/tasks/delete", {"ids": list(tasks)}, _format_flags({"scale": scale, "force": force})
+        )
 
     def wipe(self, ids: Sequence[str]) -> None:
         """Kill tasks or instances, and give up their volumes. New instances replace them."""
-        self._ask("POST", "/v2/tasks/delete", {"ids": list(ids)}, {"wipe": "true"})
+        self._send_request("POST", "/v2/tasks/delete", {"ids": list(ids)}, {"wipe": "true"})
 
     def create_pod(self, definition: Spec, *, force: bool = False) -> Deployment:
         """Create a pod. Raises Exists if its id is taken."""
-        return self._change("POST", "/v2/pods", definition, {"force": force})
+        return self._request_change("POST", "/v2/pods", definition, {"force": force})
 
     def destroy_pod(self, id: str, *, force: bool = False) -> Deployment:
-        return self._change("DELETE", f"/v2/pods{_path(id)}", None, {"force": force})
+        return self._request_change("DELETE", f"/v2/pods{_quote_id(id)}", None, {"force": force})
 
     def kill_pod_instance(self, id: str, instance: str) -> None:
         """Kill an instance of a pod. It keeps its reservations, and is started again."""
-        self._ask("DELETE", f"/v2/pods{_path(id)}::instances/{quote(instance)}")
+        self._send_request("DELETE", f"/v2/pods{_quote_id(id)}::instances/{quote(instance)}")
 
     def update_pod(self, definition: Spec, *, force: bool = False) -> Deployment:
-        return self._change("PUT", f"/v2/pods{_path(definition['id'])}", definition, {"force": force})
+        return self._request_change("PUT", f"/v2/pods{_quote_id(definition['id'])}", definition, {"force": force})
 
     def remove_pod_instances(self, id: str, instances: Sequence[str]) -> None:
         """Kill and forget instances of a pod, with their reservations. New ones replace them."""
-        self._ask("DELETE", f"/v2/pods{_path(id)}::instances", list(instances), {"wipe": "true"})
+        self._send_request("DELETE", f"/v2/pods{_quote_id(id)}::instances", list(instances), {"wipe": "true"})
 
     def set_dependencies(self, group: str, dependencies: Sequence[str], *, force: bool = False) -> Deployment:
         """Set the dependencies of a group, and create the group if it is missing. Its apps and subgroups are kept."""
         body = {"id": group, "dependencies": list(dependencies)}
-        return self._change("PUT", f"/v2/groups{_path(group)}", body, {"force": force})
+        return self._request_change("PUT", f"/v2/groups{_quote_id(group)}", body, {"force": force})
 
     def destroy_group(self, id: str, *, force: bool = False) -> Deployment:
-        return self._change("DELETE", f"/v2/groups{_path(id)}", None, {"force": force})
+        return self._request_change("DELETE", f"/v2/groups{_quote_id(id)}", None, {"force": force})
 
     def request(self, method: str, path: str, body: object = None, query: Mapping[str, Any] | None = None) -> Any:
         """Send any other request, and return the JSON of the response, or None if it has no content.
 
         This is for the clients that build on this one.
         """
-        answer = self._ask(method, path, body, query)
-        return None if answer.status == HTTPStatus.NO_CONTENT else self._json(answer)
+        answer = self._send_request(method, path, body, query)
+        return None if answer.status == HTTPStatus.NO_CONTENT else self._parse_json(answer)
 
     def duplicate(self) -> MarathonClient:
         """Return a client of the same servers with its own connections, for use in another thread."""
@@ -300,21 +304,21 @@ class MarathonClient:
         for server in self._servers:
             server.close()
 
-    def _change(self, method: str, path: str, body: object, flags: Mapping[str, bool]) -> Deployment:
+    def _request_change(self, method: str, path: str, body: object, flags: Mapping[str, bool]) -> Deployment:
         """Send a request that starts a deployment, and return that deployment.
 
         Depending on the route, Marathon reports its id in a field, in a header, or in the list of the app's
         deployments.
         """
-        answer = self._ask(method, path, body, _query(flags))
-        begun = decoded(self._json(answer) if answer.body else {}, _Begun, self.url)
+        answer = self._send_request(method, path, body, _format_flags(flags))
+        begun = decode_answer(self._parse_json(answer) if answer.body else {}, _Begun, self.url)
         listed_id = begun.deployments[0].id if begun.deployments else ""
         return Deployment(
             begun.deployment_id or answer.headers.get("marathon-deployment-id") or listed_id, begun.version
         )
 
     def _get(self, kind: type[Struct], path: str, query: Mapping[str, Any] | None = None) -> Struct:
-        return decoded(self._json(self._ask("GET", path, query=query)), kind, self.url)
+        return decode_answer(self._parse_json(self._send_request("GET", path, query=query)), kind, self.url)
 
     def _get_if_served(self, kind: type[Struct], path: str, id: str) -> Struct | None:
         """GET a route for one app or pod, or return None if this Marathon does not have the route."""
@@ -324,22 +328,22 @@ class MarathonClient:
         except (NotFound, Forbidden):
             return None
 
-    def _object(self, path: str, query: Mapping[str, Any] | None = None) -> Json:
+    def _get_object(self, path: str, query: Mapping[str, Any] | None = None) -> Json:
         return self._get(Json, path, query)
 
-    def _listed(self, path: str, field: str, query: Mapping[str, Any] | None = None) -> list[Any]:
+    def _get_list_field(self, path: str, field: str, query: Mapping[str, Any] | None = None) -> list[Any]:
         """GET a JSON object, and return the list in one of its fields."""
-        return decoded(self._object(path, query).get(field) or [], list[Any], self.url)
+        return decode_answer(self._get_object(path, query).get(field) or [], list[Any], self.url)
 
-    def _array(self, path: str) -> list[Any]:
+    def _get_array(self, path: str) -> list[Any]:
         answer = self.request("GET", path)
         return answer if isinstance(answer, list) else []
 
-    def _shown(self, kind: type[AppAnswer | PodAnswer], document: Any) -> ShownSpec:
-        answer: AppAnswer | PodAnswer = decoded(document, kind, self.url)
+    def _decode_shown_spec(self, kind: type[AppAnswer | PodAnswer], document: Any) -> ShownSpec:
+        answer: AppAnswer | PodAnswer = decode_answer(document, kind, self.url)
         return ShownSpec(answer, document)
 
-    def _json(self, answer: HttpAnswer) -> Any:
+    def _parse_json(self, answer: HttpAnswer) -> Any:
         try:
             return answer.json
         except ValueError:
@@ -347,7 +351,7 @@ class MarathonClient:
                 "answered with something other than JSON", where=self.url, fix="is it a Marathon? Check --marathon"
             ) from None
 
-    def _ask(
+    def _send_request(
         self,
         method: str,
         path: str,
@@ -373,7 +377,11 @@ class MarathonClient:
                     break
                 continue
 
-            problem = failure(answer, server.url, body, has_login=server.has_login) if answer.status >= 400 else None
+            problem = (
+                make_marathon_error(answer, server.url, body, has_login=server.has_login)
+                if answer.status >= 400
+                else None
+            )
             if isinstance(problem, Unavailable):
                 error_to_raise = problem
                 continue
@@ -395,10 +403,10 @@ def absolute(id: str) -> str:
     return "/" + id.strip("/")
 
 
-def _query(flags: Mapping[str, bool]) -> dict[str, str]:
+def _format_flags(flags: Mapping[str, bool]) -> dict[str, str]:
     return {name: str(value).lower() for name, value in flags.items()}
 
 
-def _path(id: str) -> str:
+def _quote_id(id: str) -> str:
     """Return an id as the end of a URL path. The root group becomes ""."""
     return quote(absolute(id)).rstrip("/")

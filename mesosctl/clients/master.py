@@ -136,7 +136,7 @@ class Master:
 
     def find(self, host: Host) -> Agent | None:
         """Return the agent of a host, or None if it is not registered."""
-        return agent_of(host, self.agents())
+        return find_agent_of_host(host, self.agents())
 
     def agent(self, host: Host) -> Agent:
         """Return the agent of a host. Raises MesosctlError if it is not registered."""
@@ -145,32 +145,32 @@ class Master:
         raise MesosctlError(f"the agent of {host.name} is not registered", fix="mesosctl status shows its state")
 
     def agents(self) -> list[Agent]:
-        return [agent_from(document) for document in self._get("/slaves").get("slaves") or ()]
+        return [parse_agent(document) for document in self._get("/slaves").get("slaves") or ()]
 
     def roster(self) -> AgentRoster:
         view = self._get("/slaves")
         return AgentRoster(
-            registered=list(map(agent_from, view.get("slaves") or ())),
-            recovering=list(map(agent_from, view.get("recovered_slaves") or ())),
-            unreachable=list(map(agent_from, self._optional("/page/agents/unreachable") or ())),
+            registered=list(map(parse_agent, view.get("slaves") or ())),
+            recovering=list(map(parse_agent, view.get("recovered_slaves") or ())),
+            unreachable=list(map(parse_agent, self._get_optional("/page/agents/unreachable") or ())),
         )
 
     def tasks(self) -> list[MasterTask]:
         """Return the tasks of all frameworks, including unreachable tasks."""
         return [
-            _task(framework, task)
+            _parse_task(framework, task)
             for framework in self._get("/frameworks").get("frameworks") or ()
             for task in (*(framework.get("tasks") or ()), *(framework.get("unreachable_tasks") or ()))
         ]
 
-    def use(self, agent_ids: Sequence[str], *, containers: bool) -> dict[str, AgentUse]:
+    def fetch_usage(self, agent_ids: Sequence[str], *, containers: bool) -> dict[str, AgentUse]:
         """Return the measured resource usage by agent id, for the agents that answer the master.
 
         The result is empty if the master cannot collect usage. With `containers`, it includes that of each container.
         """
         ids_in_url = agent_ids if len(agent_ids) <= _LISTED_AGENTS else []
         query = urlencode({"containers": str(containers).lower(), "agent_id": ids_in_url}, doseq=True)
-        answers = (self._optional(f"/page/agents/usage?{query}") if agent_ids else None) or {}
+        answers = (self._get_optional(f"/page/agents/usage?{query}") if agent_ids else None) or {}
 
         usage_by_agent = {}
         for id, answer in answers.items():
@@ -184,11 +184,11 @@ class Master:
 
         The result is also False if an ACL hides the master's flags.
         """
-        return "logins" in (self._optional("/flags") or {}).get("flags", {})
+        return "logins" in (self._get_optional("/flags") or {}).get("flags", {})
 
     def forwards_to_agents(self) -> bool:
         """Check whether the master can forward requests to agents, which is recognized by its `/page/` routes."""
-        return self._optional("/page/agents/unreachable") is not None
+        return self._get_optional("/page/agents/unreachable") is not None
 
     def url_of(self, agent: Agent) -> str:
         return f"{self._masters[0].partition('://')[0]}://{agent.endpoint}"
@@ -222,7 +222,7 @@ class Master:
         frameworks = self._get("/frameworks").get("frameworks") or ()
         return {framework["id"] for framework in frameworks if framework.get("connected")}
 
-    def strangers(self) -> list[str]:
+    def list_unauthenticated_frameworks(self) -> list[str]:
         """Return the names of the active frameworks that have no principal."""
         frameworks = self._get("/frameworks").get("frameworks") or ()
         return sorted(
@@ -232,14 +232,14 @@ class Master:
         )
 
     def deactivate(self, agent: Agent) -> None:
-        self._call("DEACTIVATE_AGENT", agent)
+        self._call_for_agent("DEACTIVATE_AGENT", agent)
 
     def reactivate(self, agent: Agent) -> None:
-        self._call("REACTIVATE_AGENT", agent)
+        self._call_for_agent("REACTIVATE_AGENT", agent)
 
     def drain(self, agent: Agent) -> None:
         """Kill the agent's remaining tasks, each with its own grace period, and stop offering its resources."""
-        self._call("DRAIN_AGENT", agent)
+        self._call_for_agent("DRAIN_AGENT", agent)
 
     def mark_gone(self, host: Host) -> bool:
         """Declare that the agent of a host never comes back, so that frameworks replace its tasks at once.
@@ -248,27 +248,32 @@ class Master:
         """
         roster = self.roster()
         agents = [
-            agent for agent in (*roster.registered, *roster.recovering, *roster.unreachable) if is_of(agent, host)
+            agent
+            for agent in (*roster.registered, *roster.recovering, *roster.unreachable)
+            if is_agent_of_host(agent, host)
         ]
         for agent in agents:
-            self._call("MARK_AGENT_GONE", agent)
+            self._call_for_agent("MARK_AGENT_GONE", agent)
         return bool(agents)
 
     def tear_down(self, framework_id: str) -> None:
         """Remove a framework and kill all its tasks. Its reservations and volumes are kept."""
         call = {"type": "TEARDOWN", "teardown": {"framework_id": {"value": framework_id}}}
-        _accepted(self._ask("POST", "/api/v1", call), "TEARDOWN")
+        _require_success(self._send_to_leader("POST", "/api/v1", call), "TEARDOWN")
 
-    def _call(self, kind: str, agent: Agent) -> None:
-        _accepted(self._ask("POST", "/api/v1", {"type": kind, kind.lower(): {"agent_id": {"value": agent.id}}}), kind)
+    def _call_for_agent(self, kind: str, agent: Agent) -> None:
+        _require_success(
+            self._send_to_leader("POST", "/api/v1", {"type": kind, kind.lower(): {"agent_id": {"value": agent.id}}}),
+            kind,
+        )
 
     def _get(self, path: str) -> Json:
-        document = _accepted(self._ask("GET", path), path, self._login_fix).json
+        document = _require_success(self._send_to_leader("GET", path), path, self._login_fix).json
         return document if isinstance(document, dict) else {}
 
-    def _optional(self, path: str) -> Any:
+    def _get_optional(self, path: str) -> Any:
         """Return the JSON of a route, or None if this master does not have it or does not show it to this user."""
-        answer = self._ask("GET", path)
+        answer = self._send_to_leader("GET", path)
         return answer.json if answer.status == 200 else None
 
     def leader(self) -> HttpServer:
@@ -277,10 +282,10 @@ class Master:
         Only the known masters are tried. Redirects are not followed, because they could send the credentials anywhere.
         """
         # This cheap request moves the leader to the front of the list.
-        self._ask("GET", "/slaves?slave_id=none")
+        self._send_to_leader("GET", "/slaves?slave_id=none")
         return self._connect(self._masters[0])
 
-    def _ask(self, method: str, path: str, body: object = None) -> HttpAnswer:
+    def _send_to_leader(self, method: str, path: str, body: object = None) -> HttpAnswer:
         """Send a request to each master in turn, and return the response of the one that leads.
 
         While some masters respond but none leads, keep trying for `ELECTION_SECONDS`. A call may thus arrive twice.
@@ -314,7 +319,7 @@ class Master:
             time.sleep(0.5)
 
 
-def _accepted(answer: HttpAnswer, request: str, fix: str = _NO_SECRETS) -> HttpAnswer:
+def _require_success(answer: HttpAnswer, request: str, fix: str = _NO_SECRETS) -> HttpAnswer:
     """Return the response, or raise MesosctlError if its status is 300 or higher. `fix` is the advice for a 401."""
     if answer.status < 300:
         return answer
@@ -322,18 +327,20 @@ def _accepted(answer: HttpAnswer, request: str, fix: str = _NO_SECRETS) -> HttpA
     raise MesosctlError(f"the master refuses {request}: {reason}", fix=fix if answer.status == 401 else None)
 
 
-def agent_of(host: Host, agents: Sequence[Agent]) -> Agent | None:
+def find_agent_of_host(host: Host, agents: Sequence[Agent]) -> Agent | None:
     """Return the agent that runs on a host, or None."""
     # A host whose agent got a new id is listed twice for a while, so prefer the connected agent.
-    return max((agent for agent in agents if is_of(agent, host)), key=lambda agent: agent.connected, default=None)
+    return max(
+        (agent for agent in agents if is_agent_of_host(agent, host)), key=lambda agent: agent.connected, default=None
+    )
 
 
-def is_of(agent: Agent, host: Host) -> bool:
+def is_agent_of_host(agent: Agent, host: Host) -> bool:
     address = agent.endpoint.rpartition(":")[0].strip("[]")
     return host.address == address or agent.hostname in host.aliases
 
 
-def agent_from(view: Json) -> Agent:
+def parse_agent(view: Json) -> Agent:
     """Convert an agent's JSON from the master's `/slaves` to an `Agent`."""
     attributes = {
         name: value if isinstance(value, str) else f"{value:.15g}"
@@ -352,11 +359,11 @@ def agent_from(view: Json) -> Agent:
         total={name: total.get(name, 0) for name in SCALARS},
         free={name: total.get(name, 0) - used.get(name, 0) for name in SCALARS},
         connected=bool(view.get("active", True)),
-        held=_held(view),
+        held=_list_held_resources(view),
     )
 
 
-def _held(view: Json) -> list[Json]:
+def _list_held_resources(view: Json) -> list[Json]:
     """Return the JSON of an agent's resources that are in use or outlast tasks, for `Agent.held`."""
     reserved = (resource for of_role in (view.get("reserved_resources_full") or {}).values() for resource in of_role)
     used = (resource for resource in view.get("used_resources_full") or () if not _outlasts_tasks(resource))
@@ -374,7 +381,7 @@ def _static_role(resource: Json) -> str:
     return next((reservation["role"] for reservation in reservations if reservation.get("type") == "STATIC"), "*")
 
 
-def _task(framework: Json, task: Json) -> MasterTask:
+def _parse_task(framework: Json, task: Json) -> MasterTask:
     """Convert a task's JSON from the master's `/frameworks` to a `MasterTask`."""
     statuses = task.get("statuses") or [{}]
     containers = ((status.get("container_status") or {}).get("container_id") or {} for status in statuses)

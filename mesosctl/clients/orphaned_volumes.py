@@ -13,10 +13,10 @@ from mesosctl.clients.volumes import Volume
 from mesosctl.errors import MesosctlError
 
 
-def orphaned(apis: ClusterApis, volumes: Iterable[Volume]) -> set[str]:
+def find_orphaned_volumes(apis: ClusterApis, volumes: Iterable[Volume]) -> set[str]:
     """Return the persistence ids of the orphaned volumes among these. Raises MesosctlError if that cannot be known."""
     reserved = [volume for volume in volumes if volume.app and volume.framework_id]
-    current_id = _present_id(apis) if reserved else None
+    current_id = _fetch_framework_id(apis) if reserved else None
     foreign = [volume for volume in reserved if volume.framework_id != current_id]
     if not foreign:
         return set()
@@ -29,7 +29,7 @@ def orphaned(apis: ClusterApis, volumes: Iterable[Volume]) -> set[str]:
     return ids
 
 
-def _present_id(apis: ClusterApis) -> str | None:
+def _fetch_framework_id(apis: ClusterApis) -> str | None:
     """Return Marathon's current framework id, or None if it has none or does not respond."""
     try:
         return apis.marathon.framework_id()

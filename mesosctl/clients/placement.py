@@ -29,7 +29,7 @@ def allowed_agents(
     `placed` has the agent of each existing instance. The constraints are returned as text, such as `hostname UNIQUE`.
     """
     allowed, rules = candidates, []
-    for constraint in requirements.constraints(app.spec):
+    for constraint in requirements.read_constraints(app.spec):
         values = [agent.value_of(constraint.fieldName) for agent in placed]
         remaining = [agent for agent in allowed if _allows(constraint, agent.value_of(constraint.fieldName), values)]
         if len(remaining) < len(allowed):
@@ -58,19 +58,19 @@ def matches(definition: Spec, agent: Agent) -> bool:
     """Check whether the constraints allow a first instance on this agent."""
     return all(
         _allows(constraint, agent.value_of(constraint.fieldName), [])
-        for constraint in requirements.constraints(definition)
+        for constraint in requirements.read_constraints(definition)
     )
 
 
 def constraints_on_hostname(definition: Spec) -> Iterator[Constraint]:
     return (
         constraint
-        for constraint in requirements.constraints(definition)
+        for constraint in requirements.read_constraints(definition)
         if constraint.fieldName in ("hostname", "@hostname")
     )
 
 
-def lacking(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:
+def list_lacking_resources(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:
     """Return the names, worded for messages, of the resources of which more is needed than is free."""
     return [RESOURCE_WORDS[name] for name, amount in needs.items() if amount > free.get(name, 0) + ROUNDING]
 
@@ -80,8 +80,8 @@ def is_crowded_out(app: AppState, agents: Sequence[Agent]) -> bool:
 
     That is so if some allowed agents are large enough for it, but none of them has enough free resources.
     """
-    needs = requirements.reservation(app)
+    needs = requirements.sum_resources_with_volumes(app)
     placed = [agent for instance in app.active for agent in agents if instance.is_on(agent)]
     allowed, _ = allowed_agents(app, [agent for agent in agents if agent.connected], placed)
-    large_enough = [agent for agent in allowed if not lacking(needs, agent.total)]
-    return bool(large_enough) and all(lacking(needs, agent.free) for agent in large_enough)
+    large_enough = [agent for agent in allowed if not list_lacking_resources(needs, agent.total)]
+    return bool(large_enough) and all(list_lacking_resources(needs, agent.free) for agent in large_enough)

@@ -26,7 +26,7 @@ class Image:
     """Whether its task may supply registry credentials, as a secret or among the files that it fetches."""
 
 
-def resources(app: AppState) -> dict[str, float]:
+def sum_resources(app: AppState) -> dict[str, float]:
     """Return the scalar resources of one instance, without its persistent volumes."""
     parts = [app.spec]
     if is_pod(app.spec):
@@ -34,9 +34,9 @@ def resources(app: AppState) -> dict[str, float]:
     return {name: sum(part.get(name) or 0 for part in parts) for name in SCALARS}
 
 
-def reservation(app: AppState) -> dict[str, float]:
+def sum_resources_with_volumes(app: AppState) -> dict[str, float]:
     """Return the scalar resources of one instance, including its persistent volumes."""
-    needed = resources(app)
+    needed = sum_resources(app)
     needed["disk"] += sum(volume["persistent"].get("size", 0) for volume in app.volumes if volume.get("persistent"))
     return needed
 
@@ -54,7 +54,7 @@ def why_pinned(app: AppState) -> str:
     return ""
 
 
-def constraints(definition: Spec) -> list[Constraint]:
+def read_constraints(definition: Spec) -> list[Constraint]:
     """Return the placement constraints of an app, a pod or a job's `run` section, each of which has its own format."""
     placement = (definition.get("scheduling") or {}).get("placement") or {}
     pod_rules = placement.get("constraints") or ()
@@ -67,7 +67,7 @@ def constraints(definition: Spec) -> list[Constraint]:
     return [Constraint(*parts) for parts in rules]
 
 
-def images(app: AppState) -> list[Image]:
+def list_images(app: AppState) -> list[Image]:
     return list(_pod_images(app.spec) if is_pod(app.spec) else _app_images(app.spec))
 
 

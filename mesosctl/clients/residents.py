@@ -21,7 +21,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, TypeVar
 from urllib.parse import quote
 
-from mesosctl.clients.answers import decoded
+from mesosctl.clients.answers import decode_answer
 from mesosctl.clients.errors import Exists, MarathonError, NotFound, Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
@@ -73,32 +73,32 @@ class Residents:
 
     def list(self) -> Sequence[Resident]:
         """Return all instances with persistent volumes. Raises ResidentsUnsupported."""
-        return self._listing().instances
+        return self._fetch_list().instances
 
     def can_add_on_host(self) -> bool:
         """Check whether this Marathon supports the `host` argument of `add`."""
         try:
-            return self._listing().adds_on_host
+            return self._fetch_list().adds_on_host
         except ResidentsUnsupported:
             return False
 
     def list_unreachable(self) -> Sequence[Resident]:
-        return [resident for resident in self._despite_elections(self.list) if resident.unreachable]
+        return [resident for resident in self._retry_during_election(self.list) if resident.unreachable]
 
     def can_start_over(self) -> bool:
         """Check whether this Marathon supports `start_over`."""
-        return self._listing().starts_over
+        return self._fetch_list().starts_over
 
     def list_lost(self) -> Sequence[LostVolume]:
         """Return the apps whose volumes were given up. Releases before 0.7 and Apache's Marathon record none."""
         try:
-            return decoded(self._marathon.request("GET", LOST_PATH), LostVolumeList, self._marathon.url).losses
+            return decode_answer(self._marathon.request("GET", LOST_PATH), LostVolumeList, self._marathon.url).losses
         except NotFound:
             return ()
 
-    def _listing(self) -> ResidentList:
+    def _fetch_list(self) -> ResidentList:
         try:
-            return decoded(self._marathon.request("GET", PATH), ResidentList, self._marathon.url)
+            return decode_answer(self._marathon.request("GET", PATH), ResidentList, self._marathon.url)
         except NotFound:
             what = "this Marathon cannot stop or move a single instance with its volumes"
             fix = "that needs the bundled runtime of this release: mesosctl upgrade"
@@ -114,42 +114,42 @@ class Residents:
         """
         call = {"app": app, "reason": reason, "seconds": seconds} | ({"host": host} if host else {})
         document = self._marathon.request("POST", PATH, call)
-        return decoded(document, Resident, self._marathon.url)
+        return decode_answer(document, Resident, self._marathon.url)
 
     def hold(self, instance: str, reason: str, seconds: float | None = None) -> None:
         """Keep the instance stopped until `release`, or for `seconds`. If it has no volumes yet, it gets them."""
-        self._step(instance, "hold", {"reason": reason, "seconds": seconds})
+        self._post_step(instance, "hold", {"reason": reason, "seconds": seconds})
 
     def release(self, instance: str, reason: str = "") -> None:
         """Let the instance run again, unless it is suspended. If `reason` is given, a hold for another reason stays."""
         with suppress(NotFound):
-            self._step(instance, "release", {"reason": reason})
+            self._post_step(instance, "release", {"reason": reason})
 
     def rename(self, instance: str, hostname: str) -> None:
         """Set the host name that a held instance's container keeps on every agent."""
-        self._step(instance, "rename", {"hostname": hostname})
+        self._post_step(instance, "rename", {"hostname": hostname})
 
     def start_over(self, instance: str, host: str, reason: str) -> None:
         """Give up the volumes on the agent with this hostname, and hold the instance on new ones until `release`."""
-        self._step(instance, "start-over", {"host": host, "reason": reason})
+        self._post_step(instance, "start-over", {"host": host, "reason": reason})
 
     def note_filled(self, instance: str) -> None:
         """Tell Marathon that the instance's volumes have been filled from a backup. Releases before 0.7 ignore this."""
         with suppress(NotFound):
-            self._step(instance, "filled", {})
+            self._post_step(instance, "filled", {})
 
     @contextmanager
-    def held(self, instance: str, reason: str) -> Iterator[Resident]:
+    def keep_stopped(self, instance: str, reason: str) -> Iterator[Resident]:
         """Keep the instance stopped during a `with` block. Raises at the end if a task has started in spite of the
         hold.
         """
-        with self.leased(instance, reason) as resident:
+        with self.hold_with_lease(instance, reason) as resident:
             yield resident
             # Marathon refuses this last renewal if the incarnation has changed.
-            self._step(instance, "hold", _renewal(resident, reason))
+            self._post_step(instance, "hold", _make_renewal(resident, reason))
 
     @contextmanager
-    def leased(self, instance: str, reason: str) -> Iterator[Resident]:
+    def hold_with_lease(self, instance: str, reason: str) -> Iterator[Resident]:
         """Stop the instance, yield it, and renew its hold until the `with` block ends. Then release the hold.
 
         Unlike `keep_stopped`, this does not check that no task has started in the meantime. Use it for a block that
@@ -157,7 +157,7 @@ class Residents:
         """
         try:
             resident = self.wait(instance, _is_stopped, "stopped", lambda: self.hold(instance, reason, LEASE_SECONDS))
-            with self._renewing(resident, reason):
+            with self._renew_in_background(resident, reason):
                 yield resident
         except BaseException:
             # Try only once. If that fails, the hold ends when its lease expires.
@@ -167,7 +167,7 @@ class Residents:
         self.release(instance, reason)
 
     @contextmanager
-    def _renewing(self, resident: Resident, reason: str) -> Iterator[None]:
+    def _renew_in_background(self, resident: Resident, reason: str) -> Iterator[None]:
         """Renew a hold's lease in a thread during a `with` block.
 
         The thread has its own connections, because the block may talk to Marathon too.
@@ -177,7 +177,7 @@ class Residents:
         def renew() -> None:
             while not ended.wait(LEASE_SECONDS / _RENEWALS_PER_LEASE):
                 with suppress(MesosctlError):
-                    marathon.request("POST", _step_path(resident.id, "hold"), _renewal(resident, reason))
+                    marathon.request("POST", _step_path(resident.id, "hold"), _make_renewal(resident, reason))
 
         thread = threading.Thread(target=renew, daemon=True)
         thread.start()
@@ -192,27 +192,27 @@ class Residents:
 
     def move(self, instance: str, host: str = "") -> None:
         """Ask for spare volumes on the agent with the host name `host`, or on any other agent if that is empty."""
-        self._step(instance, "move", {"host": host})
+        self._post_step(instance, "move", {"host": host})
 
     def switch(self, stopped: Resident) -> None:
         """Start the instance on its spare volumes. `stopped` is the instance as it was when the data was copied."""
         assert stopped.spare
-        self._step(stopped.id, "switch", {"incarnation": stopped.incarnation, "agentId": stopped.spare.agent_id})
+        self._post_step(stopped.id, "switch", {"incarnation": stopped.incarnation, "agentId": stopped.spare.agent_id})
 
     def finish(self, instance: str) -> None:
         """Finish a move by releasing the volumes that the instance has left."""
-        self._step(instance, "finish", {})
+        self._post_step(instance, "finish", {})
 
     def cancel(self, instance: str) -> None:
         """Cancel a move and stay on the old volumes. Marathon refuses once a process may have started on the copy."""
-        self._step(instance, "cancel", {})
+        self._post_step(instance, "cancel", {})
 
     def give_up(self, instance: str, host: str) -> None:
         """Give up the instance's volumes on the agent with this host name. If it has no others, the app gets empty
         ones.
         """
         with suppress(NotFound):
-            self._step(instance, "give-up", {"host": host})
+            self._post_step(instance, "give-up", {"host": host})
 
     # Waiting.
 
@@ -260,20 +260,20 @@ class Residents:
 
     def get(self, instance: str) -> Resident:
         """Return the instance with this id. Raises NotFound if it no longer exists."""
-        residents = self._despite_elections(self.list)
+        residents = self._retry_during_election(self.list)
         resident = next((resident for resident in residents if resident.id == instance), None)
         if resident is None:
             raise NotFound(f"the instance {instance} was removed meanwhile", fix="run this again")
         return resident
 
-    def _step(self, instance: str, name: str, call: dict[str, Any]) -> None:
+    def _post_step(self, instance: str, name: str, call: dict[str, Any]) -> None:
         """Ask Marathon for one step on an instance, such as `hold` or `switch`."""
         try:
-            self._despite_elections(lambda: self._marathon.request("POST", _step_path(instance, name), call))
+            self._retry_during_election(lambda: self._marathon.request("POST", _step_path(instance, name), call))
         except Exists as conflict:
             raise MarathonError(conflict.what, where=conflict.where, fix="run this again once that is over") from None
 
-    def _despite_elections(self, request: Callable[[], Answer]) -> Answer:
+    def _retry_during_election(self, request: Callable[[], Answer]) -> Answer:
         """Call `request`, and retry it while no Marathon responds or leads.
 
         Every step can be repeated safely, so it does not matter whether an earlier attempt has arrived.
@@ -299,7 +299,7 @@ def _is_stopped(resident: Resident) -> bool:
     return resident.stopped and resident.site is not None
 
 
-def _renewal(resident: Resident, reason: str) -> dict[str, Any]:
+def _make_renewal(resident: Resident, reason: str) -> dict[str, Any]:
     """Return the body of a request that renews a hold."""
     return {"reason": reason, "seconds": LEASE_SECONDS, "incarnation": resident.incarnation}
 

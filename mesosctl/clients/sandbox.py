@@ -14,7 +14,7 @@ from typing import Any
 
 from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
-from mesosctl.support.text import bracketed, printable
+from mesosctl.support.text import bracket_ipv6, printable
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, HttpServer
 
@@ -42,16 +42,16 @@ class Agents:
         self._urls: dict[str, str] = {}
         self._servers: dict[str, HttpServer] = {}
 
-    def of(self, instance: Instance) -> HttpServer:
+    def connect_to_agent(self, instance: Instance) -> HttpServer:
         """Return the connection to the agent on which an instance runs."""
         if instance.agent not in self._urls:
-            self._urls |= self._known()
-        url = self._urls.setdefault(instance.agent, f"http://{bracketed(instance.host)}:{self._agent_port}")
+            self._urls |= self._fetch_agent_urls()
+        url = self._urls.setdefault(instance.agent, f"http://{bracket_ipv6(instance.host)}:{self._agent_port}")
         if url not in self._servers:
             self._servers[url] = self._connect(url)
         return self._servers[url]
 
-    def _known(self) -> dict[str, str]:
+    def _fetch_agent_urls(self) -> dict[str, str]:
         """Return the agents' URLs by agent id, from the leading master. The result is empty if no master answers."""
         for url in self._masters:
             try:
@@ -60,13 +60,16 @@ class Agents:
                 server.close()
                 if answer.status == 200:
                     scheme = url.partition("://")[0]
-                    return {agent["id"]: f"{scheme}://{agent['pid'].rpartition('@')[2]}" for agent in _slaves(answer)}
+                    return {
+                        agent["id"]: f"{scheme}://{agent['pid'].rpartition('@')[2]}"
+                        for agent in _parse_agent_entries(answer)
+                    }
             except (TransportError, ValueError):
                 continue
         return {}
 
 
-def _slaves(answer: HttpAnswer) -> Iterator[Json]:
+def _parse_agent_entries(answer: HttpAnswer) -> Iterator[Json]:
     """Yield the well-formed entries of a response from the master's `/slaves`."""
     document = answer.json
     for agent in document.get("slaves") or () if isinstance(document, dict) else ():
@@ -85,11 +88,11 @@ class Tail:
         self._path = ""
         self._offset = 0
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
-        self._rest = ""
+        self._partial_line = ""
 
     def last(self, lines: int) -> list[str]:
         """Return the last `lines` complete lines of the file. Raises SandboxError or TransportError."""
-        self._path = f"{self._sandbox()}/{self._name}"
+        self._path = f"{self._find_sandbox()}/{self._name}"
         size, _ = self._read(0, 0)
 
         # Read backwards, a chunk at a time, until there are enough lines.
@@ -97,39 +100,39 @@ class Tail:
         start = size
         while start > 0 and data.count(b"\n") <= lines:
             start = max(start - CHUNK, 0)
-            data = self._all(start, min(start + CHUNK, size)) + data
+            data = self._read_range(start, min(start + CHUNK, size)) + data
 
         self._offset = start + len(data)
-        last_lines = self._lines(data)
+        last_lines = self._split_lines(data)
         return last_lines[-lines:] if lines else []
 
     def more(self) -> list[str]:
         """Return the complete lines that were added since the last call. Raises SandboxError or TransportError."""
         if not self._path:
-            self._path = f"{self._sandbox()}/{self._name}"
+            self._path = f"{self._find_sandbox()}/{self._name}"
         lines: list[str] = []
         while True:
             size, data = self._read(self._offset, CHUNK)
             if size < self._offset:  # the file was truncated or replaced
-                self._offset, self._rest = 0, ""
+                self._offset, self._partial_line = 0, ""
                 continue
             if not data:
                 return lines
             self._offset += len(data)
-            lines += self._lines(data)
+            lines += self._split_lines(data)
 
     def end(self) -> list[str]:
         """Return the incomplete last line in a list, which is empty if there is no such line."""
-        rest = self._rest + self._decoder.decode(b"", final=True)
-        self._rest = ""
+        rest = self._partial_line + self._decoder.decode(b"", final=True)
+        self._partial_line = ""
         return [rest] if rest else []
 
-    def _lines(self, data: bytes) -> list[str]:
+    def _split_lines(self, data: bytes) -> list[str]:
         """Decode more data and return the lines that it completes. An incomplete line is kept for the next call."""
-        *lines, self._rest = (self._rest + self._decoder.decode(data)).split("\n")
+        *lines, self._partial_line = (self._partial_line + self._decoder.decode(data)).split("\n")
         return lines
 
-    def _all(self, start: int, end: int) -> bytes:
+    def _read_range(self, start: int, end: int) -> bytes:
         """Return the bytes from `start` to `end`, with as many requests as that takes."""
         data = b""
         while start + len(data) < end:
@@ -147,21 +150,21 @@ class Tail:
         answer = self._server.request("POST", "/api/v1", call)
         if answer.status == 404:
             return 0, b""
-        content = self._object(answer).get("read_file") or {}
+        content = self._parse_response(answer).get("read_file") or {}
         return int(content.get("size", 0)), base64.b64decode(content.get("data") or "")
 
-    def _sandbox(self) -> str:
+    def _find_sandbox(self) -> str:
         """Return the path of the instance's sandbox from the agent's `/state`. Raises SandboxError if there is none."""
-        state = self._object(self._server.get("/state"))
+        state = self._parse_response(self._server.get("/state"))
         frameworks = [*(state.get("frameworks") or ()), *(state.get("completed_frameworks") or ())]
         for framework in frameworks:
             executors = [*(framework.get("executors") or ()), *(framework.get("completed_executors") or ())]
             for executor in executors:
-                if path := _directory(executor, self.instance.task):
+                if path := _find_task_directory(executor, self.instance.task):
                     return path
         raise SandboxError(f"has no sandbox for {self.instance.task}; it may have been deleted", where=self._server.url)
 
-    def _object(self, answer: HttpAnswer) -> Json:
+    def _parse_response(self, answer: HttpAnswer) -> Json:
         """Return the JSON object in an agent's response. Raises SandboxError if it is a refusal or anything else."""
         if answer.status in (401, 403):
             raise SandboxError(
@@ -181,7 +184,7 @@ class Tail:
         return document
 
 
-def _directory(executor: Json, task: str) -> str | None:
+def _find_task_directory(executor: Json, task: str) -> str | None:
     """Return a task's sandbox if this executor runs the task, or else None.
 
     An executor with several tasks has a subdirectory for each.

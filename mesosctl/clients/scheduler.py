@@ -43,7 +43,7 @@ class TransientFramework:
     def __enter__(self) -> Self:
         answer = self._subscribe()
         self._headers = {"Mesos-Stream-Id": answer.getheader("Mesos-Stream-Id", "")}
-        threading.Thread(target=self._read, args=(answer,), daemon=True).start()
+        threading.Thread(target=self._read_events, args=(answer,), daemon=True).start()
         try:
             event = self.next_event(SUBSCRIBE_SECONDS)
             if not event or "subscribed" not in event:
@@ -111,7 +111,7 @@ class TransientFramework:
                 raise MesosctlError(f"the master refuses the probe's framework: {answer.status} {answer.reason}")
         raise failure
 
-    def _read(self, answer: http.client.HTTPResponse) -> None:
+    def _read_events(self, answer: http.client.HTTPResponse) -> None:
         """Queue the events of the response until it ends, and then queue an error. This runs in its own thread.
 
         Each record consists of its length, a line break, and the event's JSON.

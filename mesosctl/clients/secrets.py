@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 import msgspec
 
-from mesosctl.clients.answers import decoded
+from mesosctl.clients.answers import decode_answer
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.shared.marathon_model.answers.secrets import PATH, SecretList, SecretStatus, SecretUpdate
@@ -31,7 +31,7 @@ class SecretClient:
         except NotFound:
             fix = "it needs the bundled Marathon of this release: mesosctl upgrade"
             raise MarathonError("this Marathon cannot store secrets", where=self._marathon.url, fix=fix) from None
-        return {secret.name: secret for secret in self._decoded(answer, SecretList).secrets}
+        return {secret.name: secret for secret in self._decode(answer, SecretList).secrets}
 
     def set(self, name: str, value: bytes, *, force: bool = False) -> SecretStatus:
         return self._put(name, SecretUpdate(base64=value), force=force)
@@ -48,7 +48,7 @@ class SecretClient:
 
     def _put(self, name: str, update: SecretUpdate, *, force: bool) -> SecretStatus:
         body, query = msgspec.to_builtins(update), {"force": str(force).lower()}
-        return self._decoded(self._marathon.request("PUT", f"{PATH}/{quote(name)}", body, query), SecretStatus)
+        return self._decode(self._marathon.request("PUT", f"{PATH}/{quote(name)}", body, query), SecretStatus)
 
-    def _decoded(self, answer: object, kind: type[Answer]) -> Answer:
-        return decoded(answer, kind, self._marathon.url)
+    def _decode(self, answer: object, kind: type[Answer]) -> Answer:
+        return decode_answer(answer, kind, self._marathon.url)

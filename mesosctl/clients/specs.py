@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from mesosctl.clients.answers import QueueAnswer, ShownSpec, Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import Deployment, MarathonClient
-from mesosctl.clients.state import AppState, Instance, states
+from mesosctl.clients.state import AppState, Instance, build_states
 from mesosctl.definitions.added_fields import ADDED_FIELDS
 from mesosctl.shared.marathon_model.kept_label import KEPT_VOLUMES
 from mesosctl.shared.marathon_model.own_labels import SUSPENDED
@@ -76,7 +76,7 @@ def without_labels(spec: Spec, *names: str) -> Spec:
     return {**spec, "labels": {name: value for name, value in labels_of(spec).items() if name not in names}}
 
 
-def suspended_by_rollback(spec: Spec) -> Spec:
+def suspend_for_rollback(spec: Spec) -> Spec:
     """Return the definition scaled to zero, with a label that makes the next deployment of it resume it."""
     return {**with_instances(spec, 0), "labels": {**labels_of(spec), SUSPENDED: "rollback"}}
 
@@ -85,7 +85,7 @@ def is_suspended_by_rollback(spec: Spec) -> bool:
     return SUSPENDED in labels_of(spec) and instances_of(spec) == 0
 
 
-def replacement(present: Spec, spec: Spec) -> Spec:
+def build_replacement(present: Spec, spec: Spec) -> Spec:
     """Return `spec` completed with what it inherits from the `present` definition that it replaces.
 
     It inherits the number of instances unless it states one, the role that newer Marathons assign, and mesosctl's own
@@ -103,11 +103,11 @@ def replacement(present: Spec, spec: Spec) -> Spec:
     return {**spec, "labels": {**labels_of(spec), **inherited}} if inherited else spec
 
 
-def members(group: Spec) -> list[Definition]:
+def list_group_members(group: Spec) -> list[Definition]:
     """Return the definitions of a group, given as Marathon reports it, and of all apps, pods and groups in it."""
-    from mesosctl.definitions.files import Definition, named
+    from mesosctl.definitions.files import Definition, assign_id
 
-    return named(Definition("Marathon", {"groups": [], **group}), None).members
+    return assign_id(Definition("Marathon", {"groups": [], **group}), None).members
 
 
 def has_labels(labels: Mapping[str, str], selector: str) -> bool:
@@ -133,7 +133,7 @@ def has_labels(labels: Mapping[str, str], selector: str) -> bool:
     return True
 
 
-def shown(marathon: MarathonClient, id: str) -> ShownSpec:
+def fetch_app_or_pod(marathon: MarathonClient, id: str) -> ShownSpec:
     """Return the app or else the pod with this id, with its state. Raises NotFound."""
     try:
         return marathon.app(id)
@@ -144,14 +144,14 @@ def shown(marathon: MarathonClient, id: str) -> ShownSpec:
             raise no_app from None
 
 
-def current(marathon: MarathonClient, id: str) -> Spec:
+def fetch_definition(marathon: MarathonClient, id: str) -> Spec:
     """Return the current definition of an app or a pod. Raises NotFound."""
-    return shown(marathon, id).spec
+    return fetch_app_or_pod(marathon, id).spec
 
 
 def state_of(marathon: MarathonClient, spec: ShownSpec, queue: Sequence[QueueAnswer] = ()) -> AppState:
     """Return the state of an app or a pod. For a pod, this asks Marathon for the deployments."""
-    return states([spec], queue, marathon.deployments() if spec.kind == "pod" else ())[spec.id]
+    return build_states([spec], queue, marathon.deployments() if spec.kind == "pod" else ())[spec.id]
 
 
 def versions(marathon: MarathonClient, spec: Spec) -> list[str]:
@@ -159,7 +159,7 @@ def versions(marathon: MarathonClient, spec: Spec) -> list[str]:
     return (marathon.pod_versions if is_pod(spec) else marathon.versions)(spec["id"])
 
 
-def at_version(marathon: MarathonClient, spec: Spec, version: str) -> Spec:
+def fetch_version(marathon: MarathonClient, spec: Spec, version: str) -> Spec:
     """Return the definition that an app or a pod had in a version. Raises NotFound."""
     return (marathon.pod_at if is_pod(spec) else marathon.app_at)(spec["id"], version)
 
@@ -171,7 +171,7 @@ def update(marathon: MarathonClient, spec: Spec, fields: Spec, *, force: bool, w
     return marathon.update(spec["id"], fields, force=force, whole=whole)
 
 
-def scaled(spec: Spec, count: int) -> Spec:
+def make_scaling_fields(spec: Spec, count: int) -> Spec:
     """Return the fields to pass to `update` in order to set the number of instances."""
     fields = with_instances(definition_of(spec) if is_pod(spec) else {}, count)
     # Remove the label of a suspended app only when scaling from or to zero, when that restarts no instance.
@@ -180,7 +180,7 @@ def scaled(spec: Spec, count: int) -> Spec:
     return fields
 
 
-def restarted_pod(spec: Spec) -> Spec:
+def stamp_pod_for_restart(spec: Spec) -> Spec:
     """Return a pod's definition with the current time in its `RESTARTED` label, so that storing it restarts the pod."""
     now = datetime.now(UTC).isoformat(timespec="milliseconds")
     return {**definition_of(spec), "labels": {**labels_of(spec), RESTARTED: now}}
@@ -188,7 +188,7 @@ def restarted_pod(spec: Spec) -> Spec:
 
 def restart(marathon: MarathonClient, spec: Spec, *, force: bool) -> Deployment:
     if is_pod(spec):
-        return marathon.update_pod(restarted_pod(spec), force=force)
+        return marathon.update_pod(stamp_pod_for_restart(spec), force=force)
     return marathon.restart(spec["id"], force=force)
 
 

@@ -28,7 +28,7 @@ from mesosctl.shared.marathon_model.answers.status import (
     PodTermination,
 )
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import bracketed, plural
+from mesosctl.support.text import bracket_ipv6, plural
 from mesosctl.transport import server_time
 
 if TYPE_CHECKING:
@@ -132,7 +132,7 @@ class Instance:
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        return tuple(f"{bracketed(self.host)}:{port}" for port in self.ports)
+        return tuple(f"{bracket_ipv6(self.host)}:{port}" for port in self.ports)
 
 
 @frozen(kw_only=True)
@@ -344,31 +344,31 @@ class AppState:
         return ", ".join(parts)
 
 
-def states(
+def build_states(
     shown: Iterable[ShownSpec], queue: Iterable[QueueAnswer] = (), deployments: Sequence[DeploymentAnswer] = ()
 ) -> dict[str, AppState]:
     """Return the state of each of these apps and pods, by id.
 
     Without `deployments`, no state has `actions`, and no pod counts as deploying.
     """
-    queued = {item.id: _waiting(item) for item in queue}
-    actions = _actions(deployments)
+    queued = {item.id: _read_queue_item(item) for item in queue}
+    actions = _collect_current_actions(deployments)
 
     states_by_id: dict[str, AppState] = {}
     for spec in shown:
         if isinstance(spec.answer, PodAnswer):
-            states_by_id[spec.id] = _pod_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
+            states_by_id[spec.id] = _build_pod_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
         else:
-            states_by_id[spec.id] = _app_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
+            states_by_id[spec.id] = _build_app_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
     return states_by_id
 
 
-def waiting(queue: Iterable[QueueAnswer], id: str) -> Waiting | None:
+def find_waiting(queue: Iterable[QueueAnswer], id: str) -> Waiting | None:
     """Return the instances of an app or a pod that wait in the launch queue, or None if there are none."""
-    return next((_waiting(item) for item in queue if item.id == id), None)
+    return next((_read_queue_item(item) for item in queue if item.id == id), None)
 
 
-def _actions(deployments: Iterable[DeploymentAnswer]) -> dict[str, dict[str, str]]:
+def _collect_current_actions(deployments: Iterable[DeploymentAnswer]) -> dict[str, dict[str, str]]:
     """Return what the deployments are doing at the moment, by app or pod id and then by deployment id."""
     actions: dict[str, dict[str, str]] = {}
     for deployment in deployments:
@@ -378,17 +378,17 @@ def _actions(deployments: Iterable[DeploymentAnswer]) -> dict[str, dict[str, str
     return actions
 
 
-def _app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, actions: Mapping[str, str]) -> AppState:
+def _build_app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, actions: Mapping[str, str]) -> AppState:
     """Return the state of an app. `actions` has what each deployment is doing to it, by deployment id."""
     unready = {result.task_id for result in app.readiness_check_results if not result.ready}
     tasks = sorted((task for task in app.tasks if not _is_only_reserved(task)), key=lambda task: task.staged_at or "")
-    reserved = [_app_instance(task, app, unready) for task in app.tasks if _is_only_reserved(task)]
+    reserved = [_build_app_instance(task, app, unready) for task in app.tasks if _is_only_reserved(task)]
     # If the app already has all its tasks, none of the instances that only have volumes will start.
     if len(tasks) >= app.instances:
         reserved = [replace(instance, ending=True) for instance in reserved]
 
-    crash_loop = _crash_loop(app.diagnosis)
-    failure = _failure(app.last_task_failure) if app.last_task_failure else None
+    crash_loop = _read_crash_loop(app.diagnosis)
+    failure = _read_task_failure(app.last_task_failure) if app.last_task_failure else None
     # Marathon does not record a task that exits with 0 as `lastTaskFailure`, so the crash loop may know a newer one.
     if crash_loop:
         last_crash = crash_loop.last
@@ -399,7 +399,7 @@ def _app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, actions
         id=app.id,
         spec=shown.spec,
         wanted=app.instances,
-        instances=tuple(_unless_absent(_app_instance(task, app, unready), app.diagnosis) for task in tasks),
+        instances=tuple(_mark_if_host_absent(_build_app_instance(task, app, unready), app.diagnosis) for task in tasks),
         reserved=tuple(reserved),
         checked=bool(app.health_checks),
         version=app.version,
@@ -413,7 +413,7 @@ def _app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, actions
     )
 
 
-def _pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions: Mapping[str, str]) -> AppState:
+def _build_pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions: Mapping[str, str]) -> AppState:
     """Return the state of a pod. `actions` has what each deployment is doing to it, by deployment id."""
     spec = shown.spec
     checked = any(container.get("healthCheck") for container in spec.get("containers") or ())
@@ -425,28 +425,30 @@ def _pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions
     reserved = [instance for instance in pod.instances if instance.agent_hostname and not instance.containers]
     outdated_count = pod.diagnosis.instances.old if pod.diagnosis else 0
 
-    crash_loop = _crash_loop(pod.diagnosis)
+    crash_loop = _read_crash_loop(pod.diagnosis)
     return AppState(
         id=pod.id,
         spec=spec,
         wanted=int((spec.get("scaling") or {}).get("instances", 1)),
         instances=tuple(
-            _unless_absent(_pod_instance(instance, checked=checked, outdated=number < outdated_count), pod.diagnosis)
+            _mark_if_host_absent(
+                _build_pod_instance(instance, checked=checked, outdated=number < outdated_count), pod.diagnosis
+            )
             for number, instance in enumerate(launched)
         ),
-        reserved=tuple(_pod_instance(instance, checked=checked, outdated=False) for instance in reserved),
+        reserved=tuple(_build_pod_instance(instance, checked=checked, outdated=False) for instance in reserved),
         checked=checked,
         version=str(spec.get("version", "")),
         deployments=tuple(actions),
         actions=tuple(actions.values()),
         waiting=queued,
-        failure=crash_loop.last if crash_loop else _termination(pod.termination_history),
+        failure=crash_loop.last if crash_loop else _find_last_pod_failure(pod.termination_history),
         diagnosis=pod.diagnosis,
         crash_loop=crash_loop,
     )
 
 
-def _unless_absent(instance: Instance, diagnosis: Diagnosis | None) -> Instance:
+def _mark_if_host_absent(instance: Instance, diagnosis: Diagnosis | None) -> Instance:
     """Return the instance, marked as unreachable if its agent has not come back since a failover of the Mesos master.
 
     Marathon keeps reporting the last known state for the sake of load balancers. Users must not mistake it for the
@@ -462,7 +464,7 @@ def _is_only_reserved(task: AppTask) -> bool:
     return bool(task.local_volumes) and not task.staged_at and not task.started_at
 
 
-def _app_instance(task: AppTask, app: AppAnswer, unready: Collection[str]) -> Instance:
+def _build_app_instance(task: AppTask, app: AppAnswer, unready: Collection[str]) -> Instance:
     """Convert a task of an app. `unready` has the ids of the tasks that have not passed their readiness checks."""
     configured_at = app.version_info.last_config_change_at if app.version_info else ""
     results = task.health_check_results
@@ -485,7 +487,7 @@ def _app_instance(task: AppTask, app: AppAnswer, unready: Collection[str]) -> In
     )
 
 
-def _pod_instance(instance: PodInstanceState, *, checked: bool, outdated: bool) -> Instance:
+def _build_pod_instance(instance: PodInstanceState, *, checked: bool, outdated: bool) -> Instance:
     """Convert an instance of a pod. Its state is TASK_RUNNING only if all its unfinished containers are running."""
     # A container that has finished, such as one that prepares files, does not end its pod.
     task_states = {container.status for container in instance.containers} - {"TASK_FINISHED"} or {"TASK_FINISHED"}
@@ -497,7 +499,7 @@ def _pod_instance(instance: PodInstanceState, *, checked: bool, outdated: bool) 
         host=instance.agent_hostname,
         ports=tuple(endpoint.allocated_host_port for endpoint in endpoints if endpoint.allocated_host_port),
         agent=instance.agent_id,
-        healthy=_pod_health(instance, checked=checked),
+        healthy=_judge_pod_health(instance, checked=checked),
         outdated=outdated,
         since=instance.status_since,
         version=instance.spec_reference.rpartition("/")[2],
@@ -507,7 +509,7 @@ def _pod_instance(instance: PodInstanceState, *, checked: bool, outdated: bool) 
     )
 
 
-def _pod_health(instance: PodInstanceState, *, checked: bool) -> bool | None:
+def _judge_pod_health(instance: PodInstanceState, *, checked: bool) -> bool | None:
     """Return False if a container is unhealthy, True if the pod has health checks and is stable, and else None."""
     conditions = (condition for container in instance.containers for condition in container.conditions)
     if any(condition.name == "healthy" and condition.value == "false" for condition in conditions):
@@ -515,7 +517,7 @@ def _pod_health(instance: PodInstanceState, *, checked: bool) -> bool | None:
     return True if checked and instance.status == "STABLE" else None
 
 
-def _termination(history: Sequence[PodTermination]) -> TaskFailure | None:
+def _find_last_pod_failure(history: Sequence[PodTermination]) -> TaskFailure | None:
     """Return the last failure in a pod's termination history, which names neither the task nor the agent."""
     if not history:
         return None
@@ -525,7 +527,7 @@ def _termination(history: Sequence[PodTermination]) -> TaskFailure | None:
     )
 
 
-def _crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
+def _read_crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
     """Return the crash loop that a diagnosis reports, or None."""
     if not diagnosis or not (failing := diagnosis.failing):
         return None
@@ -543,25 +545,25 @@ def _crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
     return CrashLoop(failing.in_a_row or average, last)
 
 
-def _waiting(item: QueueAnswer) -> Waiting:
+def _read_queue_item(item: QueueAnswer) -> Waiting:
     offers = item.processed_offers_summary
     reasons = offers.reject_summary_last_offers or offers.reject_summary_launch_attempt
     return Waiting(
         count=item.count,
         delay=0.0 if item.delay.overdue else item.delay.time_left_seconds or 1.0,
         offers=offers.processed_offers_count,
-        reasons=tuple(_reason(reason) for reason in reasons if reason.declined),
+        reasons=tuple(_read_decline_reason(reason) for reason in reasons if reason.declined),
         diagnosis=item.diagnosis,
     )
 
 
-def _reason(offers: DeclinedOffers) -> Reason:
+def _read_decline_reason(offers: DeclinedOffers) -> Reason:
     """Put a reason for declining offers into words. An unknown one, such as `FooBar`, becomes `foo bar`."""
     plain = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", offers.reason).lower()
     return Reason(WORDS.get(offers.reason, plain), offers.declined, offers.processed)
 
 
-def _failure(last: LastTaskFailure) -> TaskFailure:
+def _read_task_failure(last: LastTaskFailure) -> TaskFailure:
     return TaskFailure(
         task=last.task_id,
         state=last.state,

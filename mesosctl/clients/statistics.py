@@ -45,7 +45,7 @@ class _System(msgspec.Struct, frozen=True):
     mem_total_bytes: float | None = None
 
 
-def measure(connect: Callable[[str], HttpServer], urls: Mapping[str, str]) -> dict[str, AgentUse]:
+def measure_usage(connect: Callable[[str], HttpServer], urls: Mapping[str, str]) -> dict[str, AgentUse]:
     """Sample the agents' statistics twice, and return the usage of those that answer.
 
     Both `urls` and the result are keyed by agent id.
@@ -68,17 +68,21 @@ def measure(connect: Callable[[str], HttpServer], urls: Mapping[str, str]) -> di
     if any(before.values()):
         time.sleep(INTERVAL_SECONDS)
     after = ask_all(list(before), "/monitor/statistics", list[_Executor])
-    return {id: _use(before[id], executors, systems.get(id, _System())) for id, executors in after.items()}
+    return {
+        id: _compute_agent_usage(before[id], executors, systems.get(id, _System())) for id, executors in after.items()
+    }
 
 
-def _use(before: Sequence[_Executor], after: Sequence[_Executor], system: _System) -> AgentUse:
+def _compute_agent_usage(before: Sequence[_Executor], after: Sequence[_Executor], system: _System) -> AgentUse:
     """Return an agent's usage from two samples of its executors' statistics and the totals of its host."""
     earlier = {(executor.framework_id, executor.executor_id): executor.statistics for executor in before}
     containers = tuple(
         ContainerUse(
             framework_id=executor.framework_id,
             executor_id=executor.executor_id,
-            cpus=_cpus(earlier.get((executor.framework_id, executor.executor_id), _Statistics()), executor.statistics),
+            cpus=_compute_cpu_usage(
+                earlier.get((executor.framework_id, executor.executor_id), _Statistics()), executor.statistics
+            ),
             mem_bytes=executor.statistics.mem_rss_bytes,
             disk_bytes=executor.statistics.disk_used_bytes,
         )
@@ -86,13 +90,13 @@ def _use(before: Sequence[_Executor], after: Sequence[_Executor], system: _Syste
     )
 
     return AgentUse(
-        cpus=HostAmount(_sum([container.cpus for container in containers]), system.cpus_total),
-        mem_bytes=HostAmount(_sum([container.mem_bytes for container in containers]), system.mem_total_bytes),
+        cpus=HostAmount(_sum_known([container.cpus for container in containers]), system.cpus_total),
+        mem_bytes=HostAmount(_sum_known([container.mem_bytes for container in containers]), system.mem_total_bytes),
         containers=containers,
     )
 
 
-def _cpus(first: _Statistics, last: _Statistics) -> float | None:
+def _compute_cpu_usage(first: _Statistics, last: _Statistics) -> float | None:
     """Return the average number of CPUs in use between two samples, or None if they do not show it."""
     if first.cpus_user_time_secs is None or last.cpus_user_time_secs is None or last.timestamp <= first.timestamp:
         return None
@@ -101,7 +105,7 @@ def _cpus(first: _Statistics, last: _Statistics) -> float | None:
     return max(user + system, 0) / (last.timestamp - first.timestamp)
 
 
-def _sum(amounts: Sequence[float | None]) -> float | None:
+def _sum_known(amounts: Sequence[float | None]) -> float | None:
     """Add up the amounts that were measured. Return None if there are containers but none of them was measured."""
     known = [amount for amount in amounts if amount is not None]
     return sum(known) if known or not amounts else None

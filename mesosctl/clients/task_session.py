@@ -125,29 +125,29 @@ class TaskAgent:
 
     def running_containers(self) -> dict[str, ContainerId]:
         """Return the container id of each running task, by task id. Raises MesosctlError."""
-        return running_containers(self._state())
+        return running_containers(self._fetch_state())
 
     def runs_in_docker(self, task: str) -> bool:
         """Check whether the task with this id runs in Docker. Raises MesosctlError."""
-        return is_docker_task(self._state(), task)
+        return is_docker_task(self._fetch_state(), task)
 
-    def _state(self) -> Json:
+    def _fetch_state(self) -> Json:
         """Return the agent's `/state`. Raises MesosctlError."""
         with closing(self.connect()) as server:
             answer = server.get("/state")
         if answer.status != 200:
-            raise self.refusal(answer.status, answer.body)
+            raise self.make_error(answer.status, answer.body)
         return dict(answer.json)
 
     def call(self, kind: str, **fields: object) -> Json:
         """Make a call of the agent's operator API, and return the result in its response. Raises MesosctlError."""
         with closing(self.connect()) as server:
-            answer = server.request("POST", "/api/v1", _call(kind, **fields), headers={"Accept": _JSON})
+            answer = server.request("POST", "/api/v1", _make_call(kind, **fields), headers={"Accept": _JSON})
         if answer.status != 200:
-            raise self.refusal(answer.status, answer.body)
+            raise self.make_error(answer.status, answer.body)
         return dict(answer.json.get(kind.lower(), {})) if answer.body else {}
 
-    def refusal(self, status: int, body: bytes) -> SessionError:
+    def make_error(self, status: int, body: bytes) -> SessionError:
         """Return the error, with advice if there is any, for a response that is not successful."""
         message = body[:500].decode(errors="replace").strip().removeprefix("403 Forbidden.").strip()
 
@@ -198,7 +198,7 @@ class TaskSession:
         environment = {"variables": [{"name": name, "value": value} for name, value in variables.items()]}
         info = {"shell": False, "value": command[0], "arguments": list(command), "environment": environment}
         terminal = {"container": {"type": "MESOS", "tty_info": _tty_info(size)}} if size else {}
-        call = _call("LAUNCH_NESTED_CONTAINER_SESSION", container_id=self._id, command=info, **terminal)
+        call = _make_call("LAUNCH_NESTED_CONTAINER_SESSION", container_id=self._id, command=info, **terminal)
 
         headers = {"Content-Type": _JSON, "Accept": _RECORDS, "Message-Accept": _JSON}
         self._output = self._server.open("POST", "/api/v1", json.dumps(call).encode(), headers, SILENCE_SECONDS)
@@ -208,12 +208,12 @@ class TaskSession:
             for reason in _CANNOT_RUN:
                 if body.decode(errors="replace").rstrip().endswith(f"{reason}: {command[0]!r}"):
                     raise CannotRunError(command[0], reason)
-            raise self._agent.refusal(self._output.status, body)
+            raise self._agent.make_error(self._output.status, body)
 
     def output(self) -> Iterator[tuple[bool, bytes]]:
         """Yield `(is_stderr, data)` until the command has ended. Raises SessionError if the connection is lost."""
         try:
-            for record in _records(self._output):
+            for record in _read_records(self._output):
                 if data := record.get("data"):
                     yield data["type"] == "STDERR", base64.b64decode(data.get("data", ""))
         except (OSError, http.client.HTTPException, ValueError):
@@ -227,16 +227,16 @@ class TaskSession:
         """
 
         def records() -> Iterator[bytes]:
-            yield _record(type="CONTAINER_ID", container_id=self._id)
+            yield _encode_input_record(type="CONTAINER_ID", container_id=self._id)
             for item in inputs:
-                yield _record(type="PROCESS_IO", process_io=_process_io(item))
+                yield _encode_input_record(type="PROCESS_IO", process_io=_make_process_io(item))
 
         headers = {"Content-Type": _RECORDS, "Message-Content-Type": _JSON, "Accept": _JSON}
         try:
             with closing(self._agent.connect()) as server:
                 answer = server.open("POST", "/api/v1", records(), headers, None)
                 if answer.status != 200:
-                    raise self._agent.refusal(answer.status, answer.read())
+                    raise self._agent.make_error(answer.status, answer.read())
         except (MesosctlError, OSError, http.client.HTTPException) as error:
             # This also happens if the command has exited without reading all its input. The signal then does nothing.
             self._input_failure = error.what if isinstance(error, MesosctlError) else str(error)
@@ -278,7 +278,7 @@ class TaskSession:
             self._agent.call("KILL_NESTED_CONTAINER", container_id=self._id, signal=int(number))
 
 
-def _call(kind: str, **fields: object) -> Json:
+def _make_call(kind: str, **fields: object) -> Json:
     return {"type": kind, kind.lower(): fields}
 
 
@@ -286,7 +286,7 @@ def _tty_info(size: Size) -> Json:
     return {"window_size": {"rows": size[0], "columns": size[1]}}
 
 
-def _process_io(item: Input) -> Json:
+def _make_process_io(item: Input) -> Json:
     """Return the ProcessIO message that carries one piece of input."""
     if isinstance(item, bytes):
         return {"type": "DATA", "data": {"type": "STDIN", "data": base64.b64encode(item).decode()}}
@@ -294,13 +294,13 @@ def _process_io(item: Input) -> Json:
     return {"type": "CONTROL", "control": control}
 
 
-def _record(**fields: object) -> bytes:
+def _encode_input_record(**fields: object) -> bytes:
     """Return an ATTACH_CONTAINER_INPUT call as a RecordIO record: its length, a line break, and its JSON."""
-    message = json.dumps(_call("ATTACH_CONTAINER_INPUT", **fields)).encode()
+    message = json.dumps(_make_call("ATTACH_CONTAINER_INPUT", **fields)).encode()
     return b"%d\n%s" % (len(message), message)
 
 
-def _records(answer: http.client.HTTPResponse) -> Iterator[Json]:
+def _read_records(answer: http.client.HTTPResponse) -> Iterator[Json]:
     """Yield the JSON of each RecordIO record in a response as it arrives."""
     # Do not use `readline`, which would mistake a broken connection for the end of the response.
     buffered = b""

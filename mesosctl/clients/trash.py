@@ -23,9 +23,9 @@ from mesosctl.clients.volumes import (
     NotFoundOnAgent,
     Task,
     Volume,
-    agent_json,
     app_of_volume,
     ask_agents,
+    request_agent_json,
 )
 from mesosctl.errors import MesosctlError
 from mesosctl.model import DeclaredCluster, Host, Role
@@ -124,7 +124,7 @@ class Holdings:
     """The agent's work directory. Only operations that empty that directory set this."""
     deleted_early: tuple[DeletedEntry, ...] = ()
 
-    def of(self, is_selected: Callable[[str], bool]) -> Holdings:
+    def select_apps(self, is_selected: Callable[[str], bool]) -> Holdings:
         """Return the part that belongs to the apps and pods whose id `is_selected` accepts."""
         return replace(
             self,
@@ -158,7 +158,7 @@ class Trash:
         """
         reports = ask_agents(self._cluster, self._connect, hosts)
         with ThreadPoolExecutor(PARALLEL) as pool:
-            return list(pool.map(lambda report: self._in_detail(report, measure), reports))
+            return list(pool.map(lambda report: self._fetch_details(report, measure), reports))
 
     def holdings_of(self, apps: Sequence[Json]) -> list[Holdings]:
         """Return the tasks and live volumes of these apps and pods, for each agent.
@@ -168,12 +168,12 @@ class Trash:
         asks_all = any(has_volumes(app) or is_pod(app) for app in apps)
         task_hosts = {task.get("host") for app in apps for task in app.get("tasks") or ()}
         hosts = [host for host in self._cluster.hosts if asks_all or task_hosts & {*host.aliases}]
-        return self._live({app["id"] for app in apps}.__contains__, hosts)
+        return self._fetch_live_holdings({app["id"] for app in apps}.__contains__, hosts)
 
     def holdings_below(self, groups: Sequence[str]) -> list[Holdings]:
         """Return the tasks and live volumes of all apps and pods in these groups, for each agent."""
         prefixes = tuple(group.rstrip("/") + "/" for group in groups)
-        return self._live(lambda app: app.startswith(prefixes), self._cluster.hosts)
+        return self._fetch_live_holdings(lambda app: app.startswith(prefixes), self._cluster.hosts)
 
     def restore(self, entry: StoredVolume, volume: StoredVolume) -> None:
         """Put an entry's data into a volume.
@@ -181,23 +181,23 @@ class Trash:
         The agent refuses if the volume is in use, or if it was reported as empty and no longer is.
         """
         call = {"entry": entry.entry, "volume": volume.id, "replace": not volume.empty}
-        self._ask(entry.host, "POST", "/trash/restore", call)
+        self._request(entry.host, "POST", "/trash/restore", call)
 
     def claim(self, entry: StoredVolume, prefix: str) -> None:
         """Let the next volume on the entry's disk whose persistence id begins with `prefix` start with the entry's
         data.
         """
-        self._ask(entry.host, "POST", "/trash/restore", {"entry": entry.entry, "claim": prefix})
+        self._request(entry.host, "POST", "/trash/restore", {"entry": entry.entry, "claim": prefix})
 
     def purge(self, entry: StoredVolume) -> None:
-        self._ask(entry.host, "POST", "/trash/purge", {"entry": entry.entry})
+        self._request(entry.host, "POST", "/trash/purge", {"entry": entry.entry})
 
     def open_inbox(self, volume: Volume) -> Inbox:
         """Create an entry into which new data for a volume can be written.
 
         Raises NotFoundOnAgent if the agent does not have the volume, or is too old to receive data.
         """
-        answer = self._ask(volume.host, "POST", "/trash/receive", {"volume": volume.id})
+        answer = self._request(volume.host, "POST", "/trash/receive", {"volume": volume.id})
         return Inbox(volume, answer["entry"], answer["path"])
 
     def accept(self, inbox: Inbox) -> None:
@@ -206,23 +206,23 @@ class Trash:
         The agent refuses if the volume is in use.
         """
         call = {"entry": inbox.entry, "volume": inbox.volume.id, "replace": True}
-        self._ask(inbox.volume.host, "POST", "/trash/restore", call)
+        self._request(inbox.volume.host, "POST", "/trash/restore", call)
 
     def discard(self, inbox: Inbox) -> None:
-        self._ask(inbox.volume.host, "POST", "/trash/purge", {"entry": inbox.entry})
+        self._request(inbox.volume.host, "POST", "/trash/purge", {"entry": inbox.entry})
 
-    def _live(self, is_selected: Callable[[str], bool], hosts: Sequence[Host]) -> list[Holdings]:
+    def _fetch_live_holdings(self, is_selected: Callable[[str], bool], hosts: Sequence[Host]) -> list[Holdings]:
         """Return the tasks and the measured live volumes of the selected apps and pods on these hosts.
 
         An agent can only measure all its volumes at once. So a first pass finds the agents that have a selected volume,
         and only those are asked to measure.
         """
-        holdings = {agent.host: agent.of(is_selected) for agent in self.holdings(hosts)}
+        holdings = {agent.host: agent.select_apps(is_selected) for agent in self.holdings(hosts)}
         holders = [self._cluster.host(name) for name, agent in holdings.items() if agent.volumes]
-        holdings |= {agent.host: agent.of(is_selected) for agent in self.holdings(holders, measure=True)}
+        holdings |= {agent.host: agent.select_apps(is_selected) for agent in self.holdings(holders, measure=True)}
         return [replace(agent, trash=()) for agent in holdings.values()]
 
-    def _in_detail(self, report: AgentReport, measure: bool) -> Holdings:
+    def _fetch_details(self, report: AgentReport, measure: bool) -> Holdings:
         """Extend an agent's basic report with the details of its volumes and its trash.
 
         An agent without a trash keeps the basic report. A failure is returned in the field `error`.
@@ -233,10 +233,10 @@ class Trash:
         if report.error:
             return basic
         if not self._cluster.can(Capability.TRASH):
-            return self._with_holders(basic) if basic.volumes and basic.tasks else basic
+            return self._add_volume_users(basic) if basic.volumes and basic.tasks else basic
 
         try:
-            listing = self._ask(report.host, "GET", "/volumes?measure=true" if measure else "/volumes")
+            listing = self._request(report.host, "GET", "/volumes?measure=true" if measure else "/volumes")
         # The agent is from a release that has no trash.
         except NotFoundOnAgent:
             return basic
@@ -244,29 +244,31 @@ class Trash:
             return replace(basic, error=error)
 
         volumes, trash = (
-            tuple(_stored(report.host, volume) for volume in listing[key]) for key in ("volumes", "trash")
+            tuple(_parse_stored_volume(report.host, volume) for volume in listing[key]) for key in ("volumes", "trash")
         )
         reserved_by = {volume.id: volume.framework_id for volume in report.volumes}
         volumes = tuple(replace(volume, framework_id=reserved_by.get(volume.id, "")) for volume in volumes)
-        deleted = tuple(_deleted(report.host, view) for view in listing.get("deleted_early", ()))
+        deleted = tuple(_parse_deleted_entry(report.host, view) for view in listing.get("deleted_early", ()))
         return replace(basic, volumes=volumes, trash=trash, retention=listing["retention"], deleted_early=deleted)
 
-    def _with_holders(self, basic: Holdings) -> Holdings:
+    def _add_volume_users(self, basic: Holdings) -> Holdings:
         """Fill in `used_by` for the volumes of an agent that has no trash.
 
         This needs the operator API, because Apache's `/state` only adds up a task's resources and does not name its
         volumes.
         """
         try:
-            state = self._ask(basic.host, "POST", "/api/v1", {"type": "GET_STATE"})["get_state"]
+            state = self._request(basic.host, "POST", "/api/v1", {"type": "GET_STATE"})["get_state"]
         except MesosctlError as error:
             return replace(basic, error=error)
         holders = volume_holders(state)
         return replace(basic, volumes=tuple(replace(item, used_by=holders.get(item.id, ())) for item in basic.volumes))
 
-    def _ask(self, host: str, method: str, path: str, body: object = None) -> Json:
-        with closing(self._connect(endpoints.url(self._cluster, self._cluster.host(host), Role.AGENT))) as server:
-            return agent_json(server, host, method, path, body)
+    def _request(self, host: str, method: str, path: str, body: object = None) -> Json:
+        with closing(
+            self._connect(endpoints.build_service_url(self._cluster, self._cluster.host(host), Role.AGENT))
+        ) as server:
+            return request_agent_json(server, host, method, path, body)
 
 
 def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
@@ -285,7 +287,7 @@ def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
     return {id: tuple(sorted(names)) for id, names in holders.items()}
 
 
-def _stored(host: str, view: Json) -> StoredVolume:
+def _parse_stored_volume(host: str, view: Json) -> StoredVolume:
     return StoredVolume(
         host=host,
         app=app_of_volume(view["id"]),
@@ -309,5 +311,5 @@ def _stored(host: str, view: Json) -> StoredVolume:
     )
 
 
-def _deleted(host: str, view: Json) -> DeletedEntry:
+def _parse_deleted_entry(host: str, view: Json) -> DeletedEntry:
     return DeletedEntry(host, app_of_volume(view["id"]), id=view["id"], entry=view["entry"], deleted=view["deleted"])

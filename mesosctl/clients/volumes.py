@@ -85,21 +85,21 @@ def ask_agents(cluster: DeclaredCluster, connect: Connect, hosts: Sequence[Host]
 
     def ask(host: Host) -> AgentReport:
         try:
-            server = connect(endpoints.url(cluster, host, Role.AGENT))
+            server = connect(endpoints.build_service_url(cluster, host, Role.AGENT))
             try:
-                state = agent_json(server, host.name, "GET", "/state")
+                state = request_agent_json(server, host.name, "GET", "/state")
             finally:
                 server.close()
         except MesosctlError as error:
             return AgentReport(host.name, error=error)
-        return report_of(host.name, state, cluster.agent(host).work_dir)
+        return parse_agent_state(host.name, state, cluster.agent(host).work_dir)
 
     agents = [host for host in (cluster.hosts if hosts is None else hosts) if host.has(Role.AGENT)]
     with ThreadPoolExecutor(PARALLEL) as pool:
         return list(pool.map(ask, agents))
 
 
-def agent_json(server: HttpServer, host: str, method: str, path: str, body: object = None) -> Json:
+def request_agent_json(server: HttpServer, host: str, method: str, path: str, body: object = None) -> Json:
     """Send a request to an agent, and return the JSON object in its response.
 
     Raises NotFoundOnAgent for status 404, and MesosctlError for any other failure.
@@ -120,16 +120,16 @@ def agent_json(server: HttpServer, host: str, method: str, path: str, body: obje
     return document
 
 
-def report_of(host: str, state: Json, work_dir: str) -> AgentReport:
+def parse_agent_state(host: str, state: Json, work_dir: str) -> AgentReport:
     """Return the report for an agent's `/state`. `work_dir` is used if the agent does not show its flags."""
     work_dir = (state.get("flags") or {}).get("work_dir") or work_dir
     volumes = (
-        _volume(host, role, resource, work_dir)
+        _parse_volume(host, role, resource, work_dir)
         for role, resources in (state.get("reserved_resources_full") or {}).items()
         for resource in resources
         if (resource.get("disk") or {}).get("persistence")
     )
-    return AgentReport(host, tuple(sorted(volumes, key=lambda volume: volume.id)), tuple(_tasks(host, state)))
+    return AgentReport(host, tuple(sorted(volumes, key=lambda volume: volume.id)), tuple(_parse_tasks(host, state)))
 
 
 def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
@@ -154,7 +154,7 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
     tasks = (
         Task(
             host=host,
-            app=_app(_MARATHON_TASK.fullmatch(task)),
+            app=_decode_app_id(_MARATHON_TASK.fullmatch(task)),
             id=task,
             framework=facts.frameworks.get(owner, owner),
             framework_id=owner,
@@ -167,20 +167,20 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
 
 def app_of_volume(persistence_id: str) -> str:
     """Return the app or pod id in a persistence id of Marathon, such as `shop_db#data#UUID`, or "" for any other id."""
-    return _app(_MARATHON_VOLUME.fullmatch(persistence_id))
+    return _decode_app_id(_MARATHON_VOLUME.fullmatch(persistence_id))
 
 
 def app_of_task(task_id: str) -> str:
     """Return the app or pod id in a task id of Marathon, or "" for any other id."""
-    return _app(_MARATHON_TASK.fullmatch(task_id))
+    return _decode_app_id(_MARATHON_TASK.fullmatch(task_id))
 
 
-def _app(match: re.Match[str] | None) -> str:
+def _decode_app_id(match: re.Match[str] | None) -> str:
     """Turn the first group of a match, such as `shop_db`, into an app id such as `/shop/db`. No match gives ""."""
     return "/" + match[1].replace("_", "/") if match else ""
 
 
-def _volume(host: str, role: str, resource: Json, work_dir: str) -> Volume:
+def _parse_volume(host: str, role: str, resource: Json, work_dir: str) -> Volume:
     """Convert the JSON of a disk resource with a persistent volume, and work out the volume's directory on the host."""
     disk = resource["disk"]
     persistence_id, source = disk["persistence"]["id"], disk.get("source") or {}
@@ -200,18 +200,18 @@ def _volume(host: str, role: str, resource: Json, work_dir: str) -> Volume:
         container_path=(disk.get("volume") or {}).get("container_path", ""),
         role=role,
         megabytes=(resource.get("scalar") or {}).get("value", 0.0),
-        framework_id=_reserved_by(resource),
+        framework_id=_read_framework_label(resource),
     )
 
 
-def _reserved_by(resource: Json) -> str:
+def _read_framework_label(resource: Json) -> str:
     """Return the framework id with which Marathon labelled a resource's reservation, or ""."""
     reservation = (resource.get("reservations") or [resource.get("reservation") or {}])[-1]
     labels = (reservation.get("labels") or {}).get("labels") or ()
     return next((label.get("value", "") for label in labels if label.get("key") == "marathon_framework_id"), "")
 
 
-def _tasks(host: str, state: Json) -> Iterator[Task]:
+def _parse_tasks(host: str, state: Json) -> Iterator[Task]:
     for framework in state.get("frameworks") or ():
         for executor in framework.get("executors") or ():
             for task in (*(executor.get("tasks") or ()), *(executor.get("queued_tasks") or ())):

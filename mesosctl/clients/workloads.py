@@ -9,13 +9,13 @@ from collections.abc import Sequence
 
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.specs import is_pod, with_instances
-from mesosctl.clients.state import AppState, states
+from mesosctl.clients.state import AppState, build_states
 
 
-def read(marathon: MarathonClient) -> dict[str, AppState]:
+def read_states(marathon: MarathonClient) -> dict[str, AppState]:
     """Return the state of all apps and pods, by id."""
     deployments = marathon.deployments()
-    return states([*marathon.apps(embed=("tasks", "readiness")), *marathon.pods()], deployments=deployments)
+    return build_states([*marathon.apps(embed=("tasks", "readiness")), *marathon.pods()], deployments=deployments)
 
 
 def scale(marathon: MarathonClient, app: AppState, instances: int) -> None:

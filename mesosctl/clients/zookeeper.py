@@ -30,7 +30,9 @@ class ForeignError(MesosctlError):
 
 
 @contextmanager
-def session(cluster: DeclaredCluster, servers: Sequence[Host] = (), seconds: float = CONNECT_SECONDS) -> Iterator[Any]:
+def open_session(
+    cluster: DeclaredCluster, servers: Sequence[Host] = (), seconds: float = CONNECT_SECONDS
+) -> Iterator[Any]:
     """Yield a connected kazoo client that has the cluster's credentials, and close it afterwards.
 
     It tries `servers` in turn, by default all ZooKeeper hosts, for up to `seconds`. Raises MesosctlError if none

@@ -41,32 +41,32 @@ class _Scalar:
     text: str
 
 
-def documents(text: str, name: str) -> list[Any]:
+def parse_documents(text: str, name: str) -> list[Any]:
     """Parse a file's text, and return its non-empty documents as plain Python values.
 
     JSON has one document, and YAML may have several. Raises UsageError with the position of a syntax error.
     """
     try:
-        plain = [_plain(document, "", name) for document in _parsed(text, name)]
+        plain = [_to_plain_value(document, "", name) for document in _parse_json_or_yaml(text, name)]
     except RecursionError:
         raise UsageError("is nested too deeply, or contains itself", where=name) from None
     return [document for document in plain if document is not None]
 
 
-def repeated_keys(text: str, name: str) -> list[str]:
+def warn_about_repeated_keys(text: str, name: str) -> list[str]:
     """Return a warning for each key that occurs twice in the same mapping.
 
     The text must be one that `parse_documents` accepts.
     """
     repeated: list[tuple[str, str]] = []
 
-    def note(pairs: list[tuple[str, object]]) -> None:
+    def record_repeats(pairs: list[tuple[str, object]]) -> None:
         repeated.extend((name, key) for key, count in Counter(key for key, _ in pairs).items() if count > 1)
 
     try:
-        json.loads(text, object_pairs_hook=note)
+        json.loads(text, object_pairs_hook=record_repeats)
     except json.JSONDecodeError:
-        keys = (key for root in yaml.compose_all(text, _Loader) for key in _repeated_in(root, set()))
+        keys = (key for root in yaml.compose_all(text, _Loader) for key in _find_repeated_keys(root, set()))
         repeated = [(f"{name}:{key.start_mark.line + 1}:{key.start_mark.column + 1}", key.value) for key in keys]
 
     return [
@@ -76,7 +76,7 @@ def repeated_keys(text: str, name: str) -> list[str]:
     ]
 
 
-def _repeated_in(node: yaml.Node, visited: set[yaml.Node]) -> Iterator[yaml.ScalarNode]:
+def _find_repeated_keys(node: yaml.Node, visited: set[yaml.Node]) -> Iterator[yaml.ScalarNode]:
     """Yield each key at or below a YAML node that repeats an earlier key of its mapping."""
     # An alias can lead to the same node again, or form a cycle.
     if node in visited:
@@ -85,17 +85,17 @@ def _repeated_in(node: yaml.Node, visited: set[yaml.Node]) -> Iterator[yaml.Scal
 
     if isinstance(node, yaml.SequenceNode):
         for item in node.value:
-            yield from _repeated_in(item, visited)
+            yield from _find_repeated_keys(item, visited)
     elif isinstance(node, yaml.MappingNode):
         names = set()
         for key, value in node.value:
             if key.value in names:
                 yield key
             names.add(key.value)
-            yield from _repeated_in(value, visited)
+            yield from _find_repeated_keys(value, visited)
 
 
-def _parsed(text: str, name: str) -> list[Any]:
+def _parse_json_or_yaml(text: str, name: str) -> list[Any]:
     """Parse the text as JSON if it looks like JSON, and otherwise as YAML. Return its documents.
 
     The documents still contain `_Scalar`s. Raises UsageError for a syntax error.
@@ -104,28 +104,28 @@ def _parsed(text: str, name: str) -> list[Any]:
     # Try the JSON parser first: YAML forbids the tabs that JSON allows, and its error messages help less.
     if start.startswith(("{", "[", "//", "/*")):
         try:
-            return [json.loads(text, parse_float=_float, parse_constant=_float)]
+            return [json.loads(text, parse_float=_parse_float, parse_constant=_parse_float)]
         except json.JSONDecodeError as error:
             # YAML's flow style, such as {id: web}, also begins with a bracket.
             is_flow_style = not name.endswith(".json") and re.match(r"[\[{\s]+\w+: ", start)
             if not (is_flow_style or name.endswith((".yaml", ".yml"))):
-                raise _json_error(error, name) from None
+                raise _explain_json_error(error, name) from None
 
     try:
         return list(yaml.load_all(text, _Loader))
     except yaml.MarkedYAMLError as error:
         if name.endswith(".json") and start.startswith("#"):
-            raise _json_error(json.JSONDecodeError("", text, text.index("#")), name) from None
-        raise _yaml_error(error, text, name) from None
+            raise _explain_json_error(json.JSONDecodeError("", text, text.index("#")), name) from None
+        raise _explain_yaml_error(error, text, name) from None
     except (yaml.YAMLError, ValueError) as error:
         raise UsageError(f"is not valid YAML: {error}", where=name) from None
 
 
-def _float(text: str) -> _Scalar:
+def _parse_float(text: str) -> _Scalar:
     return _Scalar(float(text), text)
 
 
-def _yaml_error(error: yaml.MarkedYAMLError, text: str, name: str) -> UsageError:
+def _explain_yaml_error(error: yaml.MarkedYAMLError, text: str, name: str) -> UsageError:
     """Convert PyYAML's error into a UsageError with the position, and with a fix if the mistake is a common one."""
     what, mark = f"is not valid YAML: {error.problem or error.context}", error.problem_mark
     if mark is None:
@@ -136,7 +136,7 @@ def _yaml_error(error: yaml.MarkedYAMLError, text: str, name: str) -> UsageError
     return UsageError(what, where=f"{name}:{mark.line + 1}:{mark.column + 1}", fix=fix)
 
 
-def _json_error(error: json.JSONDecodeError, name: str) -> UsageError:
+def _explain_json_error(error: json.JSONDecodeError, name: str) -> UsageError:
     """Convert a JSON syntax error into a UsageError, with a fix for comments and trailing commas."""
     place = f"{name}:{error.lineno}:{error.colno}"
     if error.doc.startswith(("//", "/*", "#"), error.pos):
@@ -151,7 +151,7 @@ def _json_error(error: json.JSONDecodeError, name: str) -> UsageError:
     return UsageError(f"is not valid JSON: {error.msg}", where=place)
 
 
-def _plain(value: object, path: str, name: str, *, as_text: bool = False) -> Any:
+def _to_plain_value(value: object, path: str, name: str, *, as_text: bool = False) -> Any:
     """Return a parsed value with every `_Scalar` replaced by a plain value, and with strings as keys.
 
     With `as_text`, which applies within the fields of `TEXTS`, numbers and booleans become strings. `path` is the
@@ -160,14 +160,14 @@ def _plain(value: object, path: str, name: str, *, as_text: bool = False) -> Any
     if isinstance(value, dict):
         fields = {key.text if isinstance(key, _Scalar) else str(key): item for key, item in value.items()}
         return {
-            key: _plain(
+            key: _to_plain_value(
                 item, f"{path}.{key}", name, as_text=as_text or (key in TEXTS and isinstance(item, dict | list))
             )
             for key, item in fields.items()
         }
 
     if isinstance(value, list):
-        return [_plain(item, f"{path}[{index}]", name, as_text=as_text) for index, item in enumerate(value)]
+        return [_to_plain_value(item, f"{path}[{index}]", name, as_text=as_text) for index, item in enumerate(value)]
 
     if isinstance(value, _Scalar):
         # An explicit `null` stays None, so that it omits a variable, as in JSON. An empty value becomes "".

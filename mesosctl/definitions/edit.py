@@ -13,24 +13,24 @@ from collections.abc import Sequence
 from typing import Any
 
 from mesosctl.definitions.added_fields import ADDED_FIELDS
-from mesosctl.definitions.files import named, read
+from mesosctl.definitions.files import assign_id, read
 from mesosctl.errors import UsageError
 
 Json = dict[str, Any]
 
 TEXTS = ("env", "environment", "labels")
 """The fields that map names to strings. Their keys may contain dots."""
-_OF_PODS = {"instances": ["scaling", "instances"], "env": ["environment"]}
+_POD_PATHS = {"instances": ["scaling", "instances"], "env": ["environment"]}
 """For an app's field that a pod keeps elsewhere, its path in the pod."""
 _KEY = r"((?:env|environment|labels)\.[^=]+|[A-Za-z][\w.]*)"
 
 
 def is_assignment(word: str) -> bool:
     """Return whether an argument is `KEY=VALUE` or `KEY-`, rather than a file name."""
-    return bool(_key(word))
+    return bool(_parse_assignment(word))
 
 
-def changed(app: Json, file: str | None, words: Sequence[str]) -> Json:
+def collect_changed_fields(app: Json, file: str | None, words: Sequence[str]) -> Json:
     """Return the top-level fields of `app` that a definition file and the assignments in `words` change.
 
     The file is applied first. Each field has its complete new value, even if only a part of it changes. A field that an
@@ -40,7 +40,7 @@ def changed(app: Json, file: str | None, words: Sequence[str]) -> Json:
     changes: Json = {}
     if file is not None:
         definitions = read(file)
-        if len(definitions) != 1 or named(definitions[0], str(app["id"])).kind != "app":
+        if len(definitions) != 1 or assign_id(definitions[0], str(app["id"])).kind != "app":
             raise UsageError("does not contain exactly one app", where=file)
         id_in_file = definitions[0].body.get("id")
         if isinstance(id_in_file, str) and "/" + id_in_file.strip("/") != app["id"]:
@@ -49,16 +49,16 @@ def changed(app: Json, file: str | None, words: Sequence[str]) -> Json:
         changes = {name: value for name, value in file_fields if name not in ADDED_FIELDS and value is not None}
 
     for word in words:
-        key, value = _key(word) or ("", None)
-        path = _path(key)
-        if "containers" in app and path[0] in _OF_PODS:
-            path[:1] = _OF_PODS[path[0]]
+        key, value = _parse_assignment(word) or ("", None)
+        path = _split_key(key)
+        if "containers" in app and path[0] in _POD_PATHS:
+            path[:1] = _POD_PATHS[path[0]]
         if path[0] in ADDED_FIELDS:
             raise UsageError(f"{path[0]} cannot be changed")
 
         if path[0] not in changes:
             changes[path[0]] = copy.deepcopy(app.get(path[0]))
-        _set(changes, path, _value(path, value), key)
+        _set_at_path(changes, path, _parse_value(path, value), key)
     return changes
 
 
@@ -68,7 +68,7 @@ def with_port(app: Json, port: int) -> Json:
     return {**app, "container": container, "networks": [{"mode": "container/bridge"}]}
 
 
-def completed(app: Json, changes: Json) -> Json:
+def merge_changes(app: Json, changes: Json) -> Json:
     """Return the app's complete definition with the changes applied, and without the fields that Marathon adds.
 
     A field can only be removed by sending a complete definition, because Marathon ignores null in a partial update.
@@ -77,7 +77,7 @@ def completed(app: Json, changes: Json) -> Json:
     return {name: value for name, value in fields.items() if name not in ADDED_FIELDS and value is not None}
 
 
-def _key(word: str) -> tuple[str, str | None] | None:
+def _parse_assignment(word: str) -> tuple[str, str | None] | None:
     """Return the key and the value of an assignment, or None if the word is not one. The value of `KEY-` is None."""
     if match := re.fullmatch(_KEY + "=(.*)", word, re.DOTALL):
         return match[1], match[2]
@@ -86,7 +86,7 @@ def _key(word: str) -> tuple[str, str | None] | None:
     return None
 
 
-def _path(key: str) -> list[str]:
+def _split_key(key: str) -> list[str]:
     """Split a dotted key into its parts. What follows `env.`, `environment.` or `labels.` stays one part."""
     first, _, rest = key.partition(".")
     if not rest:
@@ -96,7 +96,7 @@ def _path(key: str) -> list[str]:
     return [first, *rest.split(".")]
 
 
-def _value(path: Sequence[str], text: str | None) -> Any:
+def _parse_value(path: Sequence[str], text: str | None) -> Any:
     """Parse an assignment's value as JSON if possible. Variables, labels and all that is not JSON stay strings."""
     if text is None or (len(path) > 1 and path[-2] in TEXTS):
         return text
@@ -106,7 +106,7 @@ def _value(path: Sequence[str], text: str | None) -> Any:
         return text
 
 
-def _set(definition: Json, path: Sequence[str], value: Any, key: str) -> None:
+def _set_at_path(definition: Json, path: Sequence[str], value: Any, key: str) -> None:
     """Set the value at a path in the definition, creating missing objects on the way. A value of None removes it.
 
     A removed top-level field is set to None instead, so that the caller sees the removal. `key` is the path as the user
@@ -115,7 +115,7 @@ def _set(definition: Json, path: Sequence[str], value: Any, key: str) -> None:
     parent: Any = definition
     for depth, part in enumerate(path[:-1]):
         if isinstance(parent, list):
-            parent = parent[_index(parent, part, key)]
+            parent = parent[_parse_index(parent, part, key)]
         else:
             if parent.get(part) is None:
                 parent[part] = {}
@@ -125,7 +125,7 @@ def _set(definition: Json, path: Sequence[str], value: Any, key: str) -> None:
 
     last = path[-1]
     if isinstance(parent, list):
-        index = _index(parent, last, key)
+        index = _parse_index(parent, last, key)
         parent[index : index + 1] = [] if value is None else [value]
     elif value is None and parent is not definition:
         parent.pop(last, None)
@@ -133,7 +133,7 @@ def _set(definition: Json, path: Sequence[str], value: Any, key: str) -> None:
         parent[last] = value
 
 
-def _index(items: list[Any], part: str, key: str) -> int:
+def _parse_index(items: list[Any], part: str, key: str) -> int:
     """Return a part of a key as an index into `items`. Raises UsageError if there is no such item."""
     if not part.isdigit() or int(part) >= len(items):
         raise UsageError(

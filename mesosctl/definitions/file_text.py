@@ -11,9 +11,9 @@ import re
 from itertools import islice
 from typing import Any, NamedTuple
 
-from mesosctl.definitions.documents import documents, repeated_keys
+from mesosctl.definitions.documents import parse_documents, warn_about_repeated_keys
 from mesosctl.errors import UsageError
-from mesosctl.support.text import as_it_looks, decoded, invisible_characters
+from mesosctl.support.text import as_it_looks, decode_text, find_invisible_characters
 
 _MOST_WARNINGS = 10
 """The most invisible characters that are reported. A pasted file may have one in every line."""
@@ -27,16 +27,16 @@ class DefinitionText(NamedTuple):
     warnings: tuple[str, ...] = ()
 
 
-def content_of(data: bytes, name: str) -> DefinitionText:
+def parse_file_content(data: bytes, name: str) -> DefinitionText:
     """Parse the bytes of a file, and return its documents with warnings. `name` is the file's name in messages.
 
     An invisible character is an error if it changes how the file is parsed. Within a string value it may be intended,
     so there it only causes a warning. Raises UsageError with the position of an error.
     """
-    text = _text(data, name)
-    invisible = list(islice(invisible_characters(_LINE_END.split(text)), _MOST_WARNINGS))
+    text = _decode_text(data, name)
+    invisible = list(islice(find_invisible_characters(_LINE_END.split(text)), _MOST_WARNINGS))
     if not invisible:
-        return DefinitionText(documents(text, name), tuple(repeated_keys(text, name)))
+        return DefinitionText(parse_documents(text, name), tuple(warn_about_repeated_keys(text, name)))
 
     (where, problem), *others = [
         (f"{name}:{place.line}:{place.column}", f"{place.description}; {place.fix}") for place in invisible
@@ -45,32 +45,32 @@ def content_of(data: bytes, name: str) -> DefinitionText:
     invisible_error = UsageError("\n".join([problem, *other_problems]), where=where)
 
     try:
-        parsed = documents(text, name)
+        parsed = parse_documents(text, name)
     except UsageError:
         # Parse again without the invisible characters. An error that remains is a real one, and is raised here.
         # Otherwise they were the cause.
-        documents(as_it_looks(text), name)
+        parse_documents(as_it_looks(text), name)
         raise invisible_error from None
 
     if _looks_different(parsed, text, name):
         raise invisible_error
-    return DefinitionText(parsed, (f"{where}: {problem}", *other_problems, *repeated_keys(text, name)))
+    return DefinitionText(parsed, (f"{where}: {problem}", *other_problems, *warn_about_repeated_keys(text, name)))
 
 
 def _looks_different(written: list[Any], text: str, name: str) -> bool:
     """Return whether the parsed documents have other keys, types or words than a person would see in the text."""
     try:
-        return _appearance(written) != _appearance(documents(as_it_looks(text), name))
+        return _normalize_appearance(written) != _normalize_appearance(parse_documents(as_it_looks(text), name))
     except UsageError:
         return False
 
 
-def _text(data: bytes, name: str) -> str:
+def _decode_text(data: bytes, name: str) -> str:
     """Decode a file. Raises UsageError if it is binary or has an unsupported encoding."""
     try:
-        text = decoded(data)
+        text = decode_text(data)
     except UnicodeDecodeError as error:
-        lines = _LINE_END.split(decoded(data, "replace").partition("\ufffd")[0])
+        lines = _LINE_END.split(decode_text(data, "replace").partition("\ufffd")[0])
         where = f"{name}:{len(lines)}:{len(lines[-1]) + 1}"
         raise UsageError("cannot be read: it is not UTF-8 text", where=where, fix="save it as UTF-8") from error
 
@@ -80,10 +80,10 @@ def _text(data: bytes, name: str) -> str:
     return text
 
 
-def _appearance(value: object) -> object:
+def _normalize_appearance(value: object) -> object:
     """Return a form of a document for comparisons, in which invisible characters within string values do not count."""
     if isinstance(value, dict):
-        return {key: _appearance(item) for key, item in value.items()}
+        return {key: _normalize_appearance(item) for key, item in value.items()}
     if isinstance(value, list):
-        return [_appearance(item) for item in value]
+        return [_normalize_appearance(item) for item in value]
     return as_it_looks(value).split() if isinstance(value, str) else repr(value)

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from mesosctl.definitions.added_fields import ADDED_FIELDS
-from mesosctl.definitions.file_text import content_of
+from mesosctl.definitions.file_text import parse_file_content
 from mesosctl.definitions.foreign import refuse_foreign
 from mesosctl.errors import UsageError
 
@@ -73,13 +73,13 @@ class Definition:
         The groups in the list are emptied, and have only an empty field `groups`. The caller adds their apps and pods
         one by one.
         """
-        return [replace(self, body=body) for body in _members(self.body, self.kind, ROOT)]
+        return [replace(self, body=body) for body in _flatten_members(self.body, self.kind, ROOT)]
 
     @property
     def apps(self) -> list[tuple[str, Json]]:
         """The pairs of absolute id and JSON of this app, or of all apps in this group. Empty for a pod."""
         if self.is_group:
-            return apps_of(self.body)
+            return list_group_apps(self.body)
         return [] if self.is_pod else [(self.id, self.body)]
 
     @property
@@ -106,16 +106,16 @@ def read(source: str) -> list[Definition]:
     except OSError as error:
         raise UsageError(f"cannot be read: {error.strerror}", where=name) from None
 
-    content = content_of(data, name)
+    content = parse_file_content(data, name)
     bodies: list[Json] = []
     for document in content.documents:
-        for body in _shown(document) or (document if isinstance(document, list) else [document]):
+        for body in _extract_exported_definitions(document) or (document if isinstance(document, list) else [document]):
             if not isinstance(body, dict):
                 raise UsageError(
                     "contains something that is not a definition", where=name, fix="each must be an object"
                 )
             refuse_foreign(body, name)
-            bodies.append(_spec(body))
+            bodies.append(_unwrap_pod_status(body))
 
     if not bodies:
         raise UsageError("defines nothing", where=name)
@@ -127,7 +127,7 @@ def file_warnings(definitions: Iterable[Definition]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(warning for definition in definitions for warning in definition.warnings))
 
 
-def of_command(cmd: str | None, image: str | None) -> Definition:
+def define_command_app(cmd: str | None, image: str | None) -> Definition:
     """Return a small app, still without an id, that runs a shell command, an image, or a command in an image."""
     body: Json = {"cpus": 0.1, "mem": 64}
     if cmd:
@@ -137,7 +137,7 @@ def of_command(cmd: str | None, image: str | None) -> Definition:
     return Definition("the command line", body)
 
 
-def named(definition: Definition, id: str | None) -> Definition:
+def assign_id(definition: Definition, id: str | None) -> Definition:
     """Return the definition with an absolute id, and without read-only fields at any depth.
 
     `id` is the value of the option --id; if it is None, the definition keeps its own. Raises UsageError if neither
@@ -156,34 +156,38 @@ def _with_id(definition: Definition, id: object, *, fix: str) -> Definition:
     is_root_group = id == ROOT and definition.is_group
     if not isinstance(id, str) or not (id.strip("/") or is_root_group):
         raise UsageError("the definition has no id", where=definition.source, fix=fix)
-    return replace(definition, body={**_writable(definition.body, definition.kind), "id": "/" + id.strip("/")})
+    return replace(
+        definition, body={**_strip_added_fields(definition.body, definition.kind), "id": "/" + id.strip("/")}
+    )
 
 
-def apps_of(group: Json, base: str = "/") -> list[tuple[str, Json]]:
+def list_group_apps(group: Json, base: str = "/") -> list[tuple[str, Json]]:
     """Return the absolute id and the JSON of each app in a group and its subgroups. `base` is the parent's id."""
-    from mesosctl.shared.marathon_model import absolute  # only groups need it, and it takes a moment to load
+    from mesosctl.shared.marathon_model import make_absolute  # only groups need it, and it takes a moment to load
 
-    base = absolute(str(group.get("id") or ""), base)
-    direct_apps = [(absolute(str(app.get("id") or ""), base), app) for app in _objects(group.get("apps"))]
-    return direct_apps + [member for subgroup in _objects(group.get("groups")) for member in apps_of(subgroup, base)]
+    base = make_absolute(str(group.get("id") or ""), base)
+    direct_apps = [(make_absolute(str(app.get("id") or ""), base), app) for app in _filter_objects(group.get("apps"))]
+    return direct_apps + [
+        member for subgroup in _filter_objects(group.get("groups")) for member in list_group_apps(subgroup, base)
+    ]
 
 
-def _members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
+def _flatten_members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
     """Yield a definition and everything in it, as `Definition.members` describes. `base` is the parent's id."""
-    from mesosctl.shared.marathon_model import absolute
+    from mesosctl.shared.marathon_model import make_absolute
 
-    id = absolute(str(body.get("id") or ""), base)
+    id = make_absolute(str(body.get("id") or ""), base)
     if kind != "group":
         yield {**({"containers": []} if kind == "pod" else {}), **body, "id": id}
         return
 
     yield {**{name: value for name, value in body.items() if name not in CONTENTS}, "id": id, "groups": []}
     for name, member_kind in CONTENTS.items():
-        for member in _objects(body.get(name)):
-            yield from _members(member, member_kind, id)
+        for member in _filter_objects(body.get(name)):
+            yield from _flatten_members(member, member_kind, id)
 
 
-def files_in(sources: Sequence[str]) -> Iterator[str]:
+def expand_folders(sources: Sequence[str]) -> Iterator[str]:
     """Yield the sources, with each folder replaced by the JSON and YAML files below it, except hidden ones.
 
     Raises UsageError for a folder without such files.
@@ -201,27 +205,30 @@ def files_in(sources: Sequence[str]) -> Iterator[str]:
         yield from map(str, visible)
 
 
-def _writable(body: Json, kind: Kind) -> Json:
+def _strip_added_fields(body: Json, kind: Kind) -> Json:
     """Return a definition without the fields that Marathon adds when it shows one, at any depth. The id stays.
 
     In particular, Marathon would take a `version` as a request to roll back to that version.
     """
-    writable = {name: value for name, value in _spec(body).items() if name not in ADDED_FIELDS or name == "id"}
+    writable = {
+        name: value for name, value in _unwrap_pod_status(body).items() if name not in ADDED_FIELDS or name == "id"
+    }
     for name, member_kind in CONTENTS.items():
         if kind == "group" and isinstance(writable.get(name), list):
             writable[name] = [
-                _writable(member, member_kind) if isinstance(member, dict) else member for member in writable[name]
+                _strip_added_fields(member, member_kind) if isinstance(member, dict) else member
+                for member in writable[name]
             ]
     return writable
 
 
-def _spec(body: Json) -> Json:
+def _unwrap_pod_status(body: Json) -> Json:
     """Return the definition within a pod's status. Anything else is returned as it is."""
     spec = body.get("spec")
     return spec if isinstance(spec, dict) and "containers" in spec else body
 
 
-def _shown(document: object) -> list[Json]:
+def _extract_exported_definitions(document: object) -> list[Json]:
     """Return the definitions in a document that `app list`, `app show` or Marathon itself printed.
 
     The list is empty for any other document.
@@ -229,14 +236,17 @@ def _shown(document: object) -> list[Json]:
     if not isinstance(document, dict) or "id" in document:
         return []
 
-    apps = _objects(document.get("apps")) or _objects([document.get("app")])
-    pods = [_spec(pod) for pod in _objects(document.get("pods")) or _objects([document.get("pod")])]
+    apps = _filter_objects(document.get("apps")) or _filter_objects([document.get("app")])
+    pods = [
+        _unwrap_pod_status(pod)
+        for pod in _filter_objects(document.get("pods")) or _filter_objects([document.get("pod")])
+    ]
     if not all("version" in spec and "id" in spec for spec in (*apps, *pods)):
         # This is not an export, but a group whose id is given with --id.
         return []
-    return [*(_writable(app, "app") for app in apps), *(_writable(pod, "pod") for pod in pods)]
+    return [*(_strip_added_fields(app, "app") for app in apps), *(_strip_added_fields(pod, "pod") for pod in pods)]
 
 
-def _objects(value: object) -> list[Json]:
+def _filter_objects(value: object) -> list[Json]:
     """Return the JSON objects in a list, or nothing if the value is not a list."""
     return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []

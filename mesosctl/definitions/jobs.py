@@ -40,14 +40,14 @@ def as_jobs(definitions: Iterable[Definition]) -> list[Definition]:
     twice.
     """
     jobs: dict[str, Definition] = {}
-    for job in (job for definition in definitions for job in _jobs_in(definition)):
+    for job in (job for definition in definitions for job in _extract_jobs(definition)):
         if job.id in jobs:
             raise UsageError(f"defines the job {job.id} a second time", where=job.source)
         jobs[job.id] = job
     return list(jobs.values())
 
 
-def one_off(*, cmd: str | None, image: str | None, cpus: float, mem: float, group: str | None) -> Json:
+def define_one_off_job(*, cmd: str | None, image: str | None, cpus: float, mem: float, group: str | None) -> Json:
     """Return the definition of a job that runs once, with a random id. Marathon removes it some time afterwards.
 
     `group` is the group to which a user with the right `deploy` is confined. The containers of such a user may not use
@@ -61,7 +61,7 @@ def one_off(*, cmd: str | None, image: str | None, cpus: float, mem: float, grou
     return {"id": job_id(f"{group or ''}/run-{secrets.token_hex(4)}"), "labels": {ONE_OFF: "true"}, "run": run}
 
 
-def _jobs_in(definition: Definition) -> Iterator[Definition]:
+def _extract_jobs(definition: Definition) -> Iterator[Definition]:
     """Yield the normalized job of a definition, or each job if it is the output of `job list`."""
     listed = definition.body.get("jobs")
     for body in listed if isinstance(listed, list) else [definition.body]:

@@ -12,7 +12,7 @@ from typing import BinaryIO, NamedTuple
 
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, secret_name, secret_name_problem
-from mesosctl.support.text import as_it_looks, decoded, invisible_characters, utf16
+from mesosctl.support.text import as_it_looks, decode_text, detect_utf16, find_invisible_characters
 
 _MOST_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
 """The most input that can still be a valid secret: the longest value as a line of UTF-16, with a byte-order mark."""
@@ -26,12 +26,12 @@ class GivenValue(NamedTuple):
     warnings: tuple[str, ...] = ()
 
 
-def checked_name(name: str) -> str:
+def validate_secret_name(name: str) -> str:
     """Return a secret's name in its normal form. Raises UsageError if the name is invalid.
 
     The error does not repeat the name, because the user might have typed NAME=VALUE.
     """
-    if invisible := next(invisible_characters([name], has_comments=False), None):
+    if invisible := next(find_invisible_characters([name], has_comments=False), None):
         raise UsageError(f"the name of the secret has {invisible.description}", fix="type the name again")
     if problem := secret_name_problem(name):
         raise UsageError(f"the name of a secret {problem}", fix="the value is read from standard input")
@@ -47,7 +47,7 @@ def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
     Raises UsageError if the value is too large, or if it is empty and `raw` is not set.
     """
     data = source.read(_MOST_INPUT_BYTES + 1)
-    value = GivenValue(data) if raw or len(data) > _MOST_INPUT_BYTES else _as_meant(data)
+    value = GivenValue(data) if raw or len(data) > _MOST_INPUT_BYTES else _normalize_value(data)
 
     if len(value.data) > MAX_SECRET_BYTES:
         what = f"a secret may have at most {MAX_SECRET_BYTES // 1024} KiB"
@@ -57,36 +57,36 @@ def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
     return value
 
 
-def _as_meant(data: bytes) -> GivenValue:
+def _normalize_value(data: bytes) -> GivenValue:
     """Return a single line of text as clean UTF-8, and anything else unchanged.
 
     Text gets warnings about what the user probably did not intend. Binary data gets none.
     """
     try:
-        text = decoded(data)
+        text = decode_text(data)
     except UnicodeDecodeError:
         return GivenValue(data)
 
     line = text[:-1].removesuffix("\r") if text.endswith("\n") else text
-    if utf16(data) and not (text.isascii() or text.endswith("\n")):
+    if detect_utf16(data) and not (text.isascii() or text.endswith("\n")):
         # This is probably a binary key that happens to begin like a byte-order mark. Most pairs of bytes decode as
         # letters in UTF-16.
         return GivenValue(data)
 
     if _is_printable(line):
-        return GivenValue(line.encode(), tuple(_invisible(line)))
+        return GivenValue(line.encode(), tuple(_warn_about_invisible_character(line)))
     if not all(map(_is_printable, text.replace("\r\n", "\n").split("\n"))):
         return GivenValue(data)
-    return GivenValue(data, (*_file_warnings(data, text), *_invisible(text)))
+    return GivenValue(data, (*_warn_about_file_format(data, text), *_warn_about_invisible_character(text)))
 
 
 def _is_printable(line: str) -> bool:
     return as_it_looks(line).replace("\t", " ").isprintable()
 
 
-def _file_warnings(data: bytes, text: str) -> Iterator[str]:
+def _warn_about_file_format(data: bytes, text: str) -> Iterator[str]:
     """Yield warnings about the encoding and the line endings of a value that has several lines."""
-    if utf16(data):
+    if detect_utf16(data):
         yield f"the value is UTF-16 text, which few programs on Linux read. {_KEPT}"
     elif data.startswith(codecs.BOM_UTF8):
         yield f"the value begins with a byte-order mark, which many programs reject. {_KEPT}"
@@ -97,7 +97,7 @@ def _file_warnings(data: bytes, text: str) -> Iterator[str]:
         yield f"the value has Windows line endings, which shell scripts and many other programs misread. {_KEPT}"
 
 
-def _invisible(text: str) -> Iterator[str]:
+def _warn_about_invisible_character(text: str) -> Iterator[str]:
     """Yield a warning about the first invisible character in the text, if there is one."""
-    if invisible := next(invisible_characters(text.split("\n"), has_comments=False), None):
+    if invisible := next(find_invisible_characters(text.split("\n"), has_comments=False), None):
         yield f"line {invisible.line} of the value has {invisible.description}. {_KEPT}"

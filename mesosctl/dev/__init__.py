@@ -26,9 +26,9 @@ from contextlib import AbstractContextManager, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from mesosctl.dev.docker import DEFAULT_SOCKET, reachable_socket, remove_containers
+from mesosctl.dev.docker import DEFAULT_SOCKET, find_reachable_socket, remove_containers
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.model.private_files import state_folder, write_private
+from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.support.atomic_files import write_atomically
 from mesosctl.support.polling import wait_until
@@ -65,33 +65,33 @@ class DevCluster:
 
     def alive(self, program: str) -> bool:
         started = self.started.get(program)
-        return bool(started) and _started(self.processes[program]) == started
+        return bool(started) and _read_start_time(self.processes[program]) == started
 
-    def ended(self) -> str:
+    def find_exited_program(self) -> str:
         """Return the name of the first program that is no longer running, or "" if all are running."""
         return next((program for program in self.processes if not self.alive(program)), "")
 
 
-def recorded() -> DevCluster | None:
+def read_cluster_record() -> DevCluster | None:
     """Return the cluster that this user has started and not stopped, or None.
 
     Its programs may have crashed, and its tasks may still be running.
     """
     try:
-        return DevCluster(**json.loads(_file().read_text(encoding="utf-8")))
+        return DevCluster(**json.loads(_record_path().read_text(encoding="utf-8")))
     except (OSError, ValueError, TypeError):
         return None
 
 
-def running() -> DevCluster | None:
+def find_running_cluster() -> DevCluster | None:
     """Return this user's cluster if at least one of its programs is running, and otherwise None."""
-    cluster = recorded()
+    cluster = read_cluster_record()
     return cluster if cluster and any(cluster.alive(program) for program in cluster.processes) else None
 
 
-def refuse_second() -> None:
+def refuse_second_cluster() -> None:
     """Raise RefusedError if a cluster is already running."""
-    if cluster := running():
+    if cluster := find_running_cluster():
         raise RefusedError(
             f"a cluster is already running: {cluster.urls['marathon']}", fix="stop it: mesosctl dev stop"
         )
@@ -104,25 +104,25 @@ def start(*, keep: bool) -> DevCluster:
     is cleaned up first. Raises RefusedError if a cluster is already running, and MesosctlError if a program does not
     start.
     """
-    refuse_second()
-    if crashed := recorded():
+    refuse_second_cluster()
+    if crashed := read_cluster_record():
         stop(crashed)
 
-    home = _file().parent
+    home = _record_path().parent
     home.mkdir(parents=True, exist_ok=True, mode=0o700)
     folder = home / "kept" if keep else Path(tempfile.mkdtemp(prefix="run-", dir=home))
     folder.mkdir(exist_ok=True, mode=0o700)
 
-    docker_socket = reachable_socket()
+    docker_socket = find_reachable_socket()
     docker = bool(docker_socket)
-    ports = _ports()
+    ports = _choose_ports()
     urls = {program: f"http://localhost:{port}" for program, port in ports.items()}
 
     processes: dict[str, int] = {}
     try:
-        for program, arguments in _arguments(folder, ports, docker_socket).items():
+        for program, arguments in _build_arguments(folder, ports, docker_socket).items():
             processes[program] = _spawn(program, arguments, folder)
-        started = {program: _started(process) for program, process in processes.items()}
+        started = {program: _read_start_time(process) for program, process in processes.items()}
         cluster = DevCluster(
             processes=processes,
             started=started,
@@ -132,14 +132,14 @@ def start(*, keep: bool) -> DevCluster:
             docker=docker,
             docker_socket=docker_socket,
         )
-        write_atomically(_file(), json.dumps(asdict(cluster)), sync=False)
+        write_atomically(_record_path(), json.dumps(asdict(cluster)), sync=False)
         _wait_until_ready(cluster)
     except BaseException as error:
         for process in processes.values():
-            _signal(process, signal.SIGTERM)
+            _send_signal(process, signal.SIGTERM)
         # Clean up completely only after Ctrl-C. After an error, the logs stay until the next start.
         if isinstance(error, KeyboardInterrupt):
-            started = {program: _started(process) for program, process in processes.items()}
+            started = {program: _read_start_time(process) for program, process in processes.items()}
             stop(
                 DevCluster(
                     processes=processes,
@@ -157,33 +157,33 @@ def start(*, keep: bool) -> DevCluster:
 
 def stop(cluster: DevCluster) -> None:
     """Stop the apps and the programs, and delete the cluster's folder unless it is to be kept."""
-    with _locked():
+    with _lock_state_folder():
         # Stop Marathon first, because it would replace the tasks. The agent kills its tasks on SIGUSR1, whereas SIGTERM
         # would leave them running.
-        _end(cluster, "marathon", signal.SIGTERM)
-        if not _end(cluster, "agent", signal.SIGUSR1):
-            _end_tasks(cluster)
-        _end(cluster, "master", signal.SIGTERM)
+        _stop_program(cluster, "marathon", signal.SIGTERM)
+        if not _stop_program(cluster, "agent", signal.SIGUSR1):
+            _kill_orphaned_tasks(cluster)
+        _stop_program(cluster, "master", signal.SIGTERM)
 
         if cluster.docker:
             remove_containers(cluster.docker_socket, f"{cluster.folder}/agent")
-        _file().unlink(missing_ok=True)
+        _record_path().unlink(missing_ok=True)
         if not cluster.keep:
             shutil.rmtree(cluster.folder, ignore_errors=True)
 
 
 def was_stopped(cluster: DevCluster) -> bool:
     """Return whether another command has stopped the cluster. If one is stopping it right now, wait for that."""
-    with _locked():
-        return recorded() != cluster
+    with _lock_state_folder():
+        return read_cluster_record() != cluster
 
 
-def _locked() -> AbstractContextManager[None]:
+def _lock_state_folder() -> AbstractContextManager[None]:
     """Return a context manager that holds the lock on the folder of the record."""
-    return state_folder(ClusterState(_file().parent))
+    return lock_state_folder(ClusterState(_record_path().parent))
 
 
-def _end(cluster: DevCluster, program: str, signal_number: int) -> bool:
+def _stop_program(cluster: DevCluster, program: str, signal_number: int) -> bool:
     """Send a signal to a program and wait for it to exit, or kill it after `END_SECONDS`.
 
     Return False if the program had already crashed, or had to be killed.
@@ -191,16 +191,16 @@ def _end(cluster: DevCluster, program: str, signal_number: int) -> bool:
     if not cluster.alive(program):
         return False
 
-    _signal(cluster.processes[program], signal_number)
+    _send_signal(cluster.processes[program], signal_number)
     if wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS):
         return True
 
-    _signal(cluster.processes[program], signal.SIGKILL)
+    _send_signal(cluster.processes[program], signal.SIGKILL)
     wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS)
     return False
 
 
-def _end_tasks(cluster: DevCluster) -> None:
+def _kill_orphaned_tasks(cluster: DevCluster) -> None:
     """Kill the tasks of an agent that crashed.
 
     This starts a new agent with `--recover=cleanup`, which finds the tasks in the checkpoints, kills them and exits.
@@ -210,13 +210,13 @@ def _end_tasks(cluster: DevCluster) -> None:
         return
 
     ports = {program: int(url.rpartition(":")[2]) for program, url in cluster.urls.items()}
-    arguments = _arguments(folder, ports, cluster.docker_socket if cluster.docker else "")["agent"]
+    arguments = _build_arguments(folder, ports, cluster.docker_socket if cluster.docker else "")["agent"]
     process = _spawn("agent", [*arguments, "--recover=cleanup"], folder)
-    if not wait_until(lambda: not _started(process), timeout=END_SECONDS, interval=POLL_SECONDS):
-        _signal(process, signal.SIGKILL)
+    if not wait_until(lambda: not _read_start_time(process), timeout=END_SECONDS, interval=POLL_SECONDS):
+        _send_signal(process, signal.SIGKILL)
 
 
-def last_lines(cluster: DevCluster, program: str, count: int = 10) -> str:
+def read_log_tail(cluster: DevCluster, program: str, count: int = 10) -> str:
     """Return the last lines of a program's log, or "" if it cannot be read."""
     try:
         lines = cluster.log(program).read_text(encoding="utf-8", errors="replace").splitlines()
@@ -225,11 +225,11 @@ def last_lines(cluster: DevCluster, program: str, count: int = 10) -> str:
     return "\n".join(lines[-count:])
 
 
-def _file() -> Path:
+def _record_path() -> Path:
     return state_home() / "dev" / "cluster.json"
 
 
-def _arguments(folder: Path, ports: Mapping[str, int], docker_socket: str) -> dict[str, list[str]]:
+def _build_arguments(folder: Path, ports: Mapping[str, int], docker_socket: str) -> dict[str, list[str]]:
     """Return the command-line arguments of each program, in the order in which the programs are started.
 
     `docker_socket` is empty if Docker is not available.
@@ -295,16 +295,16 @@ def _wait_until_ready(cluster: DevCluster) -> None:
     """
 
     def ready() -> bool:
-        if program := cluster.ended():
-            raise MesosctlError(f"{program} did not start:\n{last_lines(cluster, program)}")
-        metrics = _get(f"{cluster.urls['master']}/metrics/snapshot")
+        if program := cluster.find_exited_program():
+            raise MesosctlError(f"{program} did not start:\n{read_log_tail(cluster, program)}")
+        metrics = _fetch_json(f"{cluster.urls['master']}/metrics/snapshot")
         return bool(metrics.get("master/slaves_active") and metrics.get("master/frameworks_active"))
 
     if not wait_until(ready, timeout=READY_SECONDS, interval=POLL_SECONDS):
         raise MesosctlError(f"not ready after {READY_SECONDS:.0f} seconds", fix=f"look at the logs in {cluster.folder}")
 
 
-def _get(url: str) -> Mapping[str, object]:
+def _fetch_json(url: str) -> Mapping[str, object]:
     """Return the JSON at a URL, or an empty mapping on any error. No proxy is used."""
     try:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=5) as answer:
@@ -314,7 +314,7 @@ def _get(url: str) -> Mapping[str, object]:
         return {}
 
 
-def _ports() -> dict[str, int]:
+def _choose_ports() -> dict[str, int]:
     """Return the usual port of each program, or a free one if that is taken."""
     # The sockets stay bound until the end, so that the kernel does not pick the same free port twice.
     ports, listeners = {}, []
@@ -333,12 +333,12 @@ def _ports() -> dict[str, int]:
     return ports
 
 
-def _signal(process: int, signal_number: int) -> None:
+def _send_signal(process: int, signal_number: int) -> None:
     with suppress(ProcessLookupError):
         os.kill(process, signal_number)
 
 
-def _started(process: int) -> str:
+def _read_start_time(process: int) -> str:
     """Return the start time of a process (field 22 of /proc/PID/stat), or "" if it has exited or is a zombie."""
     # Reap the process if it is our child and has exited.
     with suppress(ChildProcessError):

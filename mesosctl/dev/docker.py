@@ -15,7 +15,7 @@ AGENT_LABEL = "mesos.agent.work_dir"
 """The agent labels each of its containers with its work directory."""
 
 
-def reachable_socket() -> str:
+def find_reachable_socket() -> str:
     """Return the socket of the engine that `docker` would use, or "" if this user cannot connect to it.
 
     An engine on another machine does not count, because containers mount their sandboxes from this machine.

@@ -84,7 +84,7 @@ class ArchiveEntry:
     link: str = ""
 
 
-def ensure(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+def attach_bundles(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """Return the cluster with a bundle for each platform among the hosts that run the bundled runtime.
 
     `facts` is keyed by host name. Bundles that are not cached are packed first. Raises MesosctlError if that fails.
@@ -95,11 +95,11 @@ def ensure(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
         if not host_facts or not runs_bundled(cluster, host, host_facts):
             continue
         if (platform := platform_of(host, host_facts)) and platform not in bundles:
-            bundles[platform] = bundle(platform, cluster.state_dir / "bundles", cluster)
+            bundles[platform] = ensure_bundle(platform, cluster.state_dir / "bundles", cluster)
     return replace(cluster, bundles=bundles)
 
 
-def bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> Bundle:
+def ensure_bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> Bundle:
     """Return the bundle for a platform from the cache in `folder`, packing it first if it is missing or damaged.
 
     Dependencies are downloaded if those installed here do not run on the platform, possibly through the proxy of
@@ -108,35 +108,35 @@ def bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> 
     with ExitStack() as stack:
         try:
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-            mark = folder / f"{_fingerprint(platform)}.sha256"
-            if mark.exists() and _is_whole(path := folder / f"{mark.read_text()}.tar.gz"):
+            mark = folder / f"{_fingerprint_inputs(platform)}.sha256"
+            if mark.exists() and _is_intact(path := folder / f"{mark.read_text()}.tar.gz"):
                 # The mark's modification time records the last use, for `_evict_old_bundles`.
                 os.utime(mark)
                 return Bundle(path, path.name.removesuffix(".tar.gz"), __version__)
 
             if dependencies.installed_fits(platform):
-                packages = list(dependencies.needed(platform).found.values())
+                packages = list(dependencies.resolve_dependencies(platform).found.values())
             else:
                 target = stack.enter_context(tempfile.TemporaryDirectory(dir=folder))
                 packages = dependencies.fetch(platform, Path(target), cluster)
 
-            data = pack(entries(platform, dependencies.files(packages)))
+            data = pack(collect_entries(platform, dependencies.list_package_files(packages)))
             digest = hashlib.sha256(data).hexdigest()
             path = folder / f"{digest}.tar.gz"
             write_atomically(path, data)
             write_atomically(mark, digest.encode())
-            _forget_old(folder)
+            _evict_old_bundles(folder)
         except OSError as error:
             raise MesosctlError(f"the runtime cannot be packed: {error}", where=str(folder)) from None
     return Bundle(path, digest, __version__)
 
 
-def _is_whole(archive: Path) -> bool:
+def _is_intact(archive: Path) -> bool:
     """Return whether a cached bundle exists, and still has the checksum that its name states."""
     return archive.exists() and archive.name == f"{hashlib.sha256(archive.read_bytes()).hexdigest()}.tar.gz"
 
 
-def is_for(platform: Platform, version: str, interpreter: str, architecture: str) -> bool:
+def fits_platform(platform: Platform, version: str, interpreter: str, architecture: str) -> bool:
     """Return whether a bundle that mesosctl `version` packed for this interpreter and architecture suits a platform."""
     return (version, interpreter, architecture) == (__version__, platform.interpreter, platform.architecture)
 
@@ -146,14 +146,14 @@ def adopt(platform: Platform, folder: Path, archive: BinaryIO, digest: str) -> N
 
     This is done only if the platform has no cached bundle, and packing one here would require a download.
     """
-    mark = folder / f"{_fingerprint(platform)}.sha256"
+    mark = folder / f"{_fingerprint_inputs(platform)}.sha256"
     if not mark.exists() and not dependencies.installed_fits(platform):
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         write_atomically(folder / f"{digest}.tar.gz", archive.read())
         write_atomically(mark, digest.encode())
 
 
-def entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[str, ArchiveEntry]:
+def collect_entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[str, ArchiveEntry]:
     """Return all files and links of a bundle, by their path in it.
 
     `packages` maps the path of each dependency's file below site-packages to that file on this machine.
@@ -172,9 +172,9 @@ def entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[
         },
     }
 
-    for path, file in _own_files():
+    for path, file in _list_runtime_files():
         content[f"{site}/{path}"] = ArchiveEntry(file.read_bytes())
-    for path, file in _tree(importlib.resources.files(__package__).joinpath("prefix"), ""):
+    for path, file in _walk_files(importlib.resources.files(__package__).joinpath("prefix"), ""):
         content[path] = ArchiveEntry(file.read_bytes(), path.startswith("sbin/"))
 
     for path, module in LAUNCHERS.items():
@@ -201,25 +201,25 @@ def pack(content: Mapping[str, ArchiveEntry]) -> bytes:
     return data.getvalue()
 
 
-def _own_files() -> Iterator[tuple[str, Traversable]]:
+def _list_runtime_files() -> Iterator[tuple[str, Traversable]]:
     """Yield the path and the file of each part of mesosctl that hosts need: `runtime/`, `shared/` and `__init__.py`."""
     root = importlib.resources.files("mesosctl")
     yield "mesosctl/__init__.py", root.joinpath("__init__.py")
     for package in ("runtime", "shared"):
-        yield from _tree(root.joinpath(package), f"mesosctl/{package}/")
+        yield from _walk_files(root.joinpath(package), f"mesosctl/{package}/")
 
 
-def _tree(folder: Traversable, prefix: str) -> Iterator[tuple[str, Traversable]]:
+def _walk_files(folder: Traversable, prefix: str) -> Iterator[tuple[str, Traversable]]:
     """Yield each file below a folder with its path, which begins with `prefix`. Bytecode and Markdown are skipped."""
     for item in sorted(folder.iterdir(), key=lambda item: item.name):
         # The Markdown files are guides to the source, which only a checkout has.
         if item.is_file() and not item.name.endswith((".pyc", ".md")):
             yield prefix + item.name, item
         elif item.is_dir() and item.name != "__pycache__":
-            yield from _tree(item, f"{prefix}{item.name}/")
+            yield from _walk_files(item, f"{prefix}{item.name}/")
 
 
-def _fingerprint(platform: Platform) -> str:
+def _fingerprint_inputs(platform: Platform) -> str:
     """Return a hash of everything that goes into a platform's bundle, as the key of the cache.
 
     Files count with their size and modification time, so that they need not be read.
@@ -235,7 +235,7 @@ def _fingerprint(platform: Platform) -> str:
     ]
     parts += _installed_versions(platform)
 
-    own_files = [*_own_files(), *_tree(importlib.resources.files(__package__).joinpath("prefix"), "")]
+    own_files = [*_list_runtime_files(), *_walk_files(importlib.resources.files(__package__).joinpath("prefix"), "")]
     for path, file in own_files:
         status = os.stat(str(file))
         parts.append(f"{path} {status.st_size} {status.st_mtime_ns}")
@@ -246,10 +246,13 @@ def _fingerprint(platform: Platform) -> str:
 # Cached, because a bootstrap needs this once for its plan and again for its run.
 @functools.cache
 def _installed_versions(platform: Platform) -> tuple[str, ...]:
-    return tuple(f"{name} {distribution.version}" for name, distribution in dependencies.needed(platform).found.items())
+    return tuple(
+        f"{name} {distribution.version}"
+        for name, distribution in dependencies.resolve_dependencies(platform).found.items()
+    )
 
 
-def _forget_old(folder: Path) -> None:
+def _evict_old_bundles(folder: Path) -> None:
     """Delete all but the `KEPT` most recently used bundles, and their marks."""
     marks = sorted(folder.glob("*.sha256"), key=lambda path: path.stat().st_mtime, reverse=True)
     kept = {f"{mark.read_text()}.tar.gz" for mark in marks[:KEPT]}

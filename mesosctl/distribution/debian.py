@@ -62,21 +62,21 @@ class PackageSource:
         )
 
 
-def package_source(etc: Path = Path("/etc"), release: Release = Release.BOOKWORM) -> PackageSource:
+def find_package_source(etc: Path = Path("/etc"), release: Release = Release.BOOKWORM) -> PackageSource:
     """Return this machine's Debian mirrors and apt settings. If it does not run Debian, the mirrors are the public
     ones.
     """
-    return PackageSource(*mirrors("debian", etc), inherited_settings(), release)
+    return PackageSource(*find_mirrors("debian", etc), read_download_settings(), release)
 
 
-def mirrors(distribution: str, etc: Path = Path("/etc")) -> tuple[str, str]:
+def find_mirrors(distribution: str, etc: Path = Path("/etc")) -> tuple[str, str]:
     """Return the URLs of the package mirror and the security mirror for `debian` or `ubuntu`.
 
     These are this machine's own mirrors if it runs that distribution, and otherwise the public ones.
     """
     archive, security = PUBLIC[distribution]
-    if re.search(rf'^ID="?{distribution}"?$', _read(etc / "os-release"), re.MULTILINE):
-        entries = list(_entries(etc / "apt"))
+    if re.search(rf'^ID="?{distribution}"?$', _read_or_empty(etc / "os-release"), re.MULTILINE):
+        entries = list(_read_source_entries(etc / "apt"))
         # Third-party repositories also name their suites after a release. Only the distribution's own mirror has an
         # `-updates` suite as well.
         archive = next((uri for uri, suite in entries if suite.endswith("-updates")), archive)
@@ -84,18 +84,18 @@ def mirrors(distribution: str, etc: Path = Path("/etc")) -> tuple[str, str]:
     return archive, security
 
 
-def _entries(apt: Path) -> Iterator[tuple[str, str]]:
+def _read_source_entries(apt: Path) -> Iterator[tuple[str, str]]:
     """Yield the URI and the suite of every HTTP(S) source that has the component `main`, in apt's order."""
     # The one-line format.
     for path in [apt / "sources.list", *sorted((apt / "sources.list.d").glob("*.list"))]:
-        for line in _read(path).splitlines():
+        for line in _read_or_empty(path).splitlines():
             match = ONE_LINE.match(line.strip())
             if match and " main" in line:
                 yield match[1].rstrip("/"), match[2]
 
     # The deb822 format, with one stanza for each source.
     for path in sorted((apt / "sources.list.d").glob("*.sources")):
-        text = re.sub(r"^#.*\n", "", _read(path), flags=re.MULTILINE)
+        text = re.sub(r"^#.*\n", "", _read_or_empty(path), flags=re.MULTILINE)
         for stanza in re.split(r"\n\s*\n", text):
             fields = {
                 key.lower(): re.sub(r"\s+", " ", value).strip()
@@ -113,7 +113,7 @@ def _entries(apt: Path) -> Iterator[tuple[str, str]]:
                         yield uri.rstrip("/"), suite
 
 
-def inherited_settings() -> str:
+def read_download_settings() -> str:
     """Return the settings of this machine's apt that downloads depend on, as lines of an apt.conf; "" without apt."""
     try:
         dump = subprocess.run(["apt-config", "dump"], capture_output=True, text=True, check=True).stdout
@@ -122,7 +122,7 @@ def inherited_settings() -> str:
     return "".join(f"{line}\n" for line in dump.splitlines() if INHERITED.match(line))
 
 
-def _read(path: Path) -> str:
+def _read_or_empty(path: Path) -> str:
     try:
         return path.read_text(errors="replace")
     except OSError:

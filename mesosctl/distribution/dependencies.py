@@ -64,7 +64,7 @@ class PythonDependencies:
     """The acceptable versions of each package that is not installed, by name."""
 
 
-def needed(target: Platform, folders: Sequence[Path] | None = None) -> PythonDependencies:
+def resolve_dependencies(target: Platform, folders: Sequence[Path] | None = None) -> PythonDependencies:
     """Follow the runtime's requirements on a platform, and return which packages are installed and which are missing.
 
     Packages are looked up in `folders`, or in this Python environment if that is None. The requirements of a missing
@@ -87,23 +87,25 @@ def needed(target: Platform, folders: Sequence[Path] | None = None) -> PythonDep
             result.missing[name] = result.missing.get(name, SpecifierSet()) & requirement.specifier
         elif (name_and_extras := (name, frozenset(requirement.extras))) not in seen:
             seen.add(name_and_extras)
-            pending += _requirements(result.found[name], requirement.extras, target)
+            pending += _select_requirements(result.found[name], requirement.extras, target)
 
     return PythonDependencies(dict(sorted(result.found.items())), dict(sorted(result.missing.items())))
 
 
-def _requirements(
+def _select_requirements(
     distribution: metadata.Distribution, extras: Iterable[str], target: Platform
 ) -> Iterator[Requirement]:
     """Yield the requirements of a package that apply on a platform, including those of the given extras."""
-    environments = [{**environment, "extra": extra} for environment in _environments(target) for extra in ("", *extras)]
+    environments = [
+        {**environment, "extra": extra} for environment in _make_marker_environments(target) for extra in ("", *extras)
+    ]
     for text in distribution.requires or ():
         requirement = Requirement(text)
         if not requirement.marker or any(requirement.marker.evaluate(environment) for environment in environments):
             yield requirement
 
 
-def _environments(target: Platform) -> Iterator[dict[str, str]]:
+def _make_marker_environments(target: Platform) -> Iterator[dict[str, str]]:
     """Yield the values of the environment markers on a platform.
 
     The patch release of the host's Python is unknown, so there is one set for the lowest and one for the highest.
@@ -127,8 +129,8 @@ def _environments(target: Platform) -> Iterator[dict[str, str]]:
 
 def installed_fits(target: Platform) -> bool:
     """Return whether all dependencies are installed on this machine, in builds that run on the platform."""
-    installed = needed(target)
-    tags = _supported(target)
+    installed = resolve_dependencies(target)
+    tags = _list_supported_tags(target)
     return not installed.missing and all(_fits(distribution, tags) for distribution in installed.found.values())
 
 
@@ -140,24 +142,28 @@ def _fits(distribution: metadata.Distribution, supported: set[Tag]) -> bool:
     return any(not supported.isdisjoint(parse_tag(tag)) for tag in tags)
 
 
-def _supported(target: Platform) -> set[Tag]:
+def _list_supported_tags(target: Platform) -> set[Tag]:
     """Return the wheel tags of all builds that run on a platform."""
-    platforms = _platforms(target)
+    platforms = _list_platform_tags(target)
     local_libc = " ".join(platform.libc_ver())
-    if sys.platform == "linux" and target.libc.startswith("glibc ") and _version(local_libc) <= _version(target.libc):
+    if (
+        sys.platform == "linux"
+        and target.libc.startswith("glibc ")
+        and _parse_libc_version(local_libc) <= _parse_libc_version(target.libc)
+    ):
         # A package that was compiled on this machine has this tag. It runs with the same or a newer glibc.
         platforms.append(f"linux_{target.architecture}")
 
-    interpreter = _interpreter(target)
+    interpreter = _interpreter_tag(target)
     tags = set(cpython_tags(target.python, abis=[interpreter], platforms=platforms))
     return tags | set(compatible_tags(target.python, interpreter, platforms))
 
 
-def _interpreter(target: Platform) -> str:
+def _interpreter_tag(target: Platform) -> str:
     return f"cp{target.python[0]}{target.python[1]}"
 
 
-def _version(libc: str) -> tuple[int, int]:
+def _parse_libc_version(libc: str) -> tuple[int, int]:
     """Return the version in a text such as `glibc 2.36`, or (0, 0) if it has none."""
     match = re.search(r"(\d+)\.(\d+)$", libc)
     return (int(match[1]), int(match[2])) if match else (0, 0)
@@ -171,15 +177,15 @@ def fetch(target: Platform, folder: Path, cluster: Cluster | None = None) -> lis
     """
     own_environment = trust.pip_environment(cluster.proxy.authorities if cluster else (), folder)
     if not (cluster and cluster.proxy.configured):
-        return _fetch(target, folder, own_environment)
+        return _download_in_rounds(target, folder, own_environment)
 
     try:
         # Retry only once. Where a firewall drops packets, pip's five retries would delay the proxy by minutes.
-        return _fetch(target, folder / "own", {"PIP_RETRIES": "1", **own_environment})
+        return _download_in_rounds(target, folder / "own", {"PIP_RETRIES": "1", **own_environment})
     except MesosctlError as direct_error:
         unproxied = {name: value for name, value in own_environment.items() if not name.lower().endswith("_proxy")}
         try:
-            return _fetch(target, folder / "proxy", unproxied | dict(proxy_url.variables(cluster)))
+            return _download_in_rounds(target, folder / "proxy", unproxied | dict(proxy_url.list_variables(cluster)))
         except MesosctlError as proxy_error:
             proxy_output = Mask(cluster)(proxy_error.what.partition("\n")[2])
             raise MesosctlError(
@@ -187,40 +193,42 @@ def fetch(target: Platform, folder: Path, cluster: Cluster | None = None) -> lis
             ) from None
 
 
-def _fetch(target: Platform, folder: Path, environment: Mapping[str, str]) -> list[metadata.Distribution]:
+def _download_in_rounds(target: Platform, folder: Path, environment: Mapping[str, str]) -> list[metadata.Distribution]:
     """Download the dependencies in rounds, each into a new subfolder, and return the packages.
 
     Each round downloads what the packages of the earlier rounds require on the host. pip cannot follow the requirements
     itself, because it would evaluate them for the Python that it runs in.
     """
-    installed = needed(target)
+    installed = resolve_dependencies(target)
     missing = {**dict.fromkeys(installed.found, SpecifierSet()), **installed.missing}
 
     folders: list[Path] = []
     while missing:
         folders.append(folder / str(len(folders)))
-        _pip(target, folders[-1], [_version_of(name, versions) for name, versions in missing.items()], environment)
-        requested, missing = missing, needed(target, folders).missing
+        _run_pip(
+            target, folders[-1], [_pin_requirement(name, versions) for name, versions in missing.items()], environment
+        )
+        requested, missing = missing, resolve_dependencies(target, folders).missing
         if still_missing := requested.keys() & missing.keys():
             raise MesosctlError(f"pip fetched no {', '.join(sorted(still_missing))}", where=str(folders[-1]))
 
-    return list(needed(target, folders).found.values())
+    return list(resolve_dependencies(target, folders).found.values())
 
 
-def _version_of(name: str, versions: SpecifierSet) -> str:
+def _pin_requirement(name: str, versions: SpecifierSet) -> str:
     """Return the requirement for pip: the version that is installed here, or else any of `versions`."""
     installed = next(iter(metadata.distributions(name=name)), None)
     return f"{name}=={installed.version}" if installed else f"{name}{versions}"
 
 
-def _pip(target: Platform, folder: Path, packages: Iterable[str], environment: Mapping[str, str]) -> None:
+def _run_pip(target: Platform, folder: Path, packages: Iterable[str], environment: Mapping[str, str]) -> None:
     """Install wheels for another platform into a folder, without their requirements. Raises MesosctlError on
     failure.
     """
     version = f"{target.python[0]}.{target.python[1]}"
     command = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile"]
     command += ["--no-deps", "--only-binary=:all:", "--implementation=cp", f"--python-version={version}"]
-    command += [f"--abi={_interpreter(target)}", *(f"--platform={name}" for name in _platforms(target))]
+    command += [f"--abi={_interpreter_tag(target)}", *(f"--platform={name}" for name in _list_platform_tags(target))]
     command += [*_NEUTRAL_OPTIONS, f"--target={folder}", *packages]
     environment = {**environment, **_NEUTRAL_VARIABLES}
 
@@ -249,18 +257,18 @@ def _pip(target: Platform, folder: Path, packages: Iterable[str], environment: M
         )
 
 
-def _platforms(target: Platform) -> list[str]:
+def _list_platform_tags(target: Platform) -> list[str]:
     """Return the manylinux or musllinux tags that suit a platform's C library, the best first."""
     if target.libc == "musl":
         return [f"musllinux_1_{minor}_{target.architecture}" for minor in (2, 1)]
 
-    newest = _version(target.libc)
+    newest = _parse_libc_version(target.libc)
     names = [f"manylinux_2_{minor}" for minor in range(newest[1], 4, -1)]
     names += [name for name, least in reversed(_OLDER_NAMES.items()) if least <= newest]
     return [f"{name}_{target.architecture}" for name in names]
 
 
-def files(distributions: Iterable[metadata.Distribution]) -> Mapping[PurePosixPath, Path]:
+def list_package_files(distributions: Iterable[metadata.Distribution]) -> Mapping[PurePosixPath, Path]:
     """Return the files of these packages that hosts need, as a map from the path below site-packages to the local file.
 
     Tests, C sources, bytecode and the records of the local installation are left out. Licences are kept.

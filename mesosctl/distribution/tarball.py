@@ -27,7 +27,7 @@ from mesosctl.shared import client_tls
 from mesosctl.support.atomic_files import replacing
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.common.proxy_url import with_login
-from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION, archive_file, release
+from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION, choose_tarball, locate_tarball
 
 TIMEOUT = 60
 """Seconds to wait for a server that sends nothing."""
@@ -47,7 +47,7 @@ class DeclaredTarball(NamedTuple):
         return f"tarball of {self.location}" if self.checksum else f"release {PINNED_VERSION} of ZooKeeper"
 
 
-def declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
+def list_declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
     """Yield the tarballs that the inventory declares for ZooKeeper, for other components, and for Mesos."""
     roles = {section.model: role for role, section in OWN.items()}
     component_sections = {roles[type(section)]: section for section in cluster.own.values()}
@@ -61,29 +61,31 @@ def declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
         yield DeclaredTarball(cluster.distribution.file, "distribution.tarball", "distribution.sha256")
 
 
-def pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[DeclaredTarball]:
+def list_needed_pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[DeclaredTarball]:
     """Return a list with the pinned release of ZooKeeper if one of these servers still needs it, or an empty list."""
     if not cluster.zookeeper.tarball:
         for facts in servers:
-            if (tarball := release(cluster, facts)) and (HOME, tarball.sha256) not in facts.releases:
+            if (tarball := choose_tarball(cluster, facts)) and (HOME, tarball.sha256) not in facts.releases:
                 return [DeclaredTarball(tarball, "zookeeper.mirror", "")]
     return []
 
 
-def pinned_for_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[DeclaredTarball]:
+def list_pinned_for_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[DeclaredTarball]:
     """Like `list_needed_pinned`, for the cluster's ZooKeeper servers that have an entry in `facts`."""
-    return pinned(cluster, (facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts))
+    return list_needed_pinned(
+        cluster, (facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts)
+    )
 
 
 def ensure_pinned(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     """Download and verify the pinned release of ZooKeeper if a host in `facts` needs it. Raises MesosctlError."""
-    for declaration in pinned_for_hosts(cluster, facts):
+    for declaration in list_pinned_for_hosts(cluster, facts):
         ensure_one(cluster, declaration)
 
 
-def ensure(cluster: Cluster) -> None:
+def ensure_declared(cluster: Cluster) -> None:
     """Download the inventory's tarballs if necessary, and verify them. Raises MesosctlError."""
-    for declaration in declared(cluster):
+    for declaration in list_declared(cluster):
         ensure_one(cluster, declaration)
 
 
@@ -93,9 +95,9 @@ def ensure_one(cluster: Cluster, declaration: DeclaredTarball) -> Path:
     Raises MesosctlError if it cannot be downloaded or read, or has the wrong checksum.
     """
     tarball = declaration.tarball
-    path = archive_file(cluster, tarball)
+    path = locate_tarball(cluster, tarball)
     if not path.exists() and tarball.is_remote:
-        _fetch(cluster, declaration, path)
+        _download_tarball(cluster, declaration, path)
 
     try:
         with path.open("rb") as file:
@@ -122,13 +124,13 @@ def ensure_one(cluster: Cluster, declaration: DeclaredTarball) -> Path:
     )
 
 
-def _fetch(cluster: Cluster, declaration: DeclaredTarball, path: Path) -> None:
+def _download_tarball(cluster: Cluster, declaration: DeclaredTarball, path: Path) -> None:
     """Download a tarball to `path`, trying each route in turn. Raises MesosctlError with the reasons if all fail."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     address, reasons = declaration.tarball.location, []
     tls = client_tls.create_system_context(cluster.proxy.authorities)
 
-    for route, proxies in _routes(cluster, declaration):
+    for route, proxies in _list_download_routes(cluster, declaration):
         opener = urllib.request.build_opener(
             urllib.request.ProxyHandler(proxies), urllib.request.HTTPSHandler(context=tls)
         )
@@ -149,7 +151,7 @@ def _fetch(cluster: Cluster, declaration: DeclaredTarball, path: Path) -> None:
     raise MesosctlError(f"cannot be downloaded: {'; '.join(reasons)}", where=address, fix=fix)
 
 
-def _routes(cluster: Cluster, declaration: DeclaredTarball) -> list[tuple[str, dict[str, str]]]:
+def _list_download_routes(cluster: Cluster, declaration: DeclaredTarball) -> list[tuple[str, dict[str, str]]]:
     """Return the routes on which to try a download, in order. Each is a suffix for error messages, and its proxies.
 
     One route always uses this machine's own proxy settings, because this machine may be outside the hosts' network. The

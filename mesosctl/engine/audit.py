@@ -32,24 +32,24 @@ UNKNOWN = "unknown"
 """The result shown for a run from another control machine. Hosts record only its changes, not its result."""
 
 
-def begin(cluster: Cluster, report: Report, mask: Callable[[str], str]) -> None:
+def record_begin(cluster: Cluster, report: Report, mask: Callable[[str], str]) -> None:
     """Append the line for the beginning of a run. `mask` hides the secrets in a text."""
     _append(
         cluster,
         {
             "event": "begin",
             "run": report.run_id,
-            "time": _now(),
+            "time": _format_current_time(),
             "user": lock.owner(),
             "action": report.action,
-            "command": _words(sys.argv, mask),
+            "command": _mask_command_line(sys.argv, mask),
             "inventory": str(cluster.path),
             "hosts": sorted(report.hosts),
         },
     )
 
 
-def end(cluster: Cluster, report: Report, mask: Callable[[str], str], error: BaseException | None) -> None:
+def record_end(cluster: Cluster, report: Report, mask: Callable[[str], str], error: BaseException | None) -> None:
     """Record how a run ended. `error` is the exception that stopped it, or None."""
     if report.interrupted:
         result = "interrupted"
@@ -62,18 +62,18 @@ def end(cluster: Cluster, report: Report, mask: Callable[[str], str], error: Bas
         {
             "event": "end",
             "run": report.run_id,
-            "time": _now(),
+            "time": _format_current_time(),
             "result": result,
             "error": mask(str(error)) if error and not report.interrupted else "",
             "seconds": round(report.seconds, 1),
             "changed": report.count(Status.CHANGED),
-            "changes": _changes(report),
+            "changes": _collect_changes(report),
             "failed_hosts": {name: host.failure.cause for name, host in report.hosts.items() if host.failure},
         },
     )
 
 
-def part(
+def record_ansible_part(
     cluster: Cluster, run_id: str, host: str, mask: Callable[[str], str], changed: Sequence[str], failure: str
 ) -> None:
     """Append the line for one part of an Ansible run, with the resources that it changed on a host.
@@ -85,10 +85,10 @@ def part(
         {
             "event": "part",
             "run": run_id,
-            "time": _now(),
+            "time": _format_current_time(),
             "user": lock.owner(),
             "action": "ansible",
-            "command": _words(sys.argv, mask),
+            "command": _mask_command_line(sys.argv, mask),
             "inventory": str(cluster.path),
             "hosts": [host],
             "result": "failed" if failure else "ok",
@@ -99,7 +99,7 @@ def part(
     )
 
 
-def records(cluster: Cluster) -> Iterator[dict[str, Any]]:
+def read_runs(cluster: Cluster) -> Iterator[dict[str, Any]]:
     """Yield one record for each run in this machine's log, oldest first, with all of the run's lines merged.
 
     A run that was killed or is still running has the result "no end".
@@ -114,13 +114,13 @@ def records(cluster: Cluster) -> Iterator[dict[str, Any]]:
             continue
         run = runs.setdefault(record["run"], {"result": "no end"})
         if record.pop("event", "") == "part" and "changes" in run:
-            _join(run, record)
+            _merge_ansible_part(run, record)
         else:
             run.update(record)
     yield from runs.values()
 
 
-def _join(run: dict[str, Any], part: dict[str, Any]) -> None:
+def _merge_ansible_part(run: dict[str, Any], part: dict[str, Any]) -> None:
     """Add the hosts, changes and failures of one part of an Ansible run to the run's record."""
     run["hosts"] = sorted({*run["hosts"], *part["hosts"]})
     run["changed"] += part["changed"]
@@ -130,7 +130,7 @@ def _join(run: dict[str, Any], part: dict[str, Any]) -> None:
     run["result"] = "failed" if run["failed_hosts"] else "ok"
 
 
-def joined(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def merge_runs(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Merge this machine's runs with those that the hosts have recorded, and return them oldest first.
 
     This machine's fields take precedence. But only the hosts know what a killed run has changed.
@@ -138,10 +138,10 @@ def joined(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict
     known = {record["run"]: record for record in own}
     for record in others:
         known[record["run"]] = record | known.get(record["run"], {})
-    return by_time(known.values())
+    return sort_by_time(known.values())
 
 
-def by_time(entries: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+def sort_by_time(entries: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
     """Sort runs and API requests, oldest first.
 
     The final `Z` of each time is ignored, because only some times have fractions of a second before it.
@@ -149,7 +149,7 @@ def by_time(entries: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
     return sorted(entries, key=lambda entry: str(entry.get("time", "")).rstrip("Z"))
 
 
-def of_run(runs: list[dict[str, Any]], run_id: str, cluster: str, *, asked_hosts: bool) -> list[dict[str, Any]]:
+def select_run(runs: list[dict[str, Any]], run_id: str, cluster: str, *, asked_hosts: bool) -> list[dict[str, Any]]:
     """Return the records with this full or short run id. Raises UsageError if there is none."""
     matching = [record for record in runs if run_id in (record["run"], short_id(record["run"]))]
     if not matching:
@@ -163,41 +163,43 @@ def short_id(run_id: str) -> str:
     return run_id.rpartition("-")[2]
 
 
-def from_hosts(run: Run) -> list[dict[str, Any]]:
+def read_host_logs(run: Run) -> list[dict[str, Any]]:
     """Fetch the change logs of the run's hosts, and return the runs in them, oldest first, in the form of `read_runs`.
 
     Hosts that cannot be reached are recorded as failures in the run's report.
     """
     lines: dict[str, list[str]] = {host.name: [] for host in run.hosts}
 
-    def read(host: Host) -> None:
+    def fetch_log(host: Host) -> None:
         command = f"cat {STATE_DIR}/changes 2>/dev/null"
         connection, timeout = run.connection(host), run.options.host_timeout
         run_command(connection, host.name, command, lines[host.name].append, joined=False, timeout=timeout)
 
-    run.on_hosts("audit", run.alive, read)
+    run.on_hosts("audit", run.alive, fetch_log)
 
     runs: dict[str, dict[str, Any]] = {}
     for host, changes in lines.items():
         for line in changes:
             # Skip a last line that is incomplete.
             if line.count("\t") == 4:
-                _add(runs, host, *line.split("\t"))
+                _add_host_change(runs, host, *line.split("\t"))
     for record in runs.values():
         record["changed"] = sum(map(len, record["changes"].values()))
     return sorted(runs.values(), key=lambda record: str(record["time"]))
 
 
-def _add(runs: dict[str, dict[str, Any]], host: str, time: str, run: str, user: str, action: str, change: str) -> None:
+def _add_host_change(
+    runs: dict[str, dict[str, Any]], host: str, time: str, run: str, user: str, action: str, change: str
+) -> None:
     """Add one line of a host's change log to the record of its run, and create that record if necessary."""
-    new = {"result": UNKNOWN, "run": run, "time": _time(int(time)), "user": user, "action": action}
+    new = {"result": UNKNOWN, "run": run, "time": _format_time(int(time)), "user": user, "action": action}
     record = runs.setdefault(run, {**new, "hosts": [], "changes": {}})
     for names in (record["hosts"], record["changes"].setdefault(change, [])):
         if host not in names:
             names.append(host)
 
 
-def _changes(report: Report) -> dict[str, list[str]]:
+def _collect_changes(report: Report) -> dict[str, list[str]]:
     """Return the hosts on which each resource was changed."""
     hosts_by_resource: dict[str, list[str]] = {}
     for host in report.hosts.values():
@@ -208,7 +210,7 @@ def _changes(report: Report) -> dict[str, list[str]]:
     return hosts_by_resource
 
 
-def _words(command: Sequence[str], mask: Callable[[str], str]) -> list[str]:
+def _mask_command_line(command: Sequence[str], mask: Callable[[str], str]) -> list[str]:
     """Return a command line with its secrets masked, including one that follows its option, as in `--password WORD`."""
     return [
         HIDDEN if mask(f"{before} {word}").startswith(f"{before} {HIDDEN}") else mask(word)
@@ -227,9 +229,9 @@ def _append(cluster: Cluster, record: dict[str, Any]) -> None:
         os.close(descriptor)
 
 
-def _now() -> str:
-    return _time(time.time())
+def _format_current_time() -> str:
+    return _format_time(time.time())
 
 
-def _time(seconds: float) -> str:
+def _format_time(seconds: float) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))

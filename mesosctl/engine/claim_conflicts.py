@@ -18,12 +18,12 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from mesosctl.engine.host_program import Execute
-from mesosctl.engine.scripts import answer_to, script
+from mesosctl.engine.scripts import render_script, run_query
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.program import entry_words, without_comments
+from mesosctl.resources.program import format_entries, without_comments
 from mesosctl.resources.types import Directory
 from mesosctl.tasks.safety_checks import claims as places
 from mesosctl.tasks.safety_checks.claims import Claims
@@ -39,27 +39,27 @@ class PortHolder(NamedTuple):
     name: str
 
 
-def with_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
+def add_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
     """Return the host's facts with the occupants of everything that `bootstrap` would claim. Raises TransportError."""
-    return inspected(places.of(cluster, host, facts), host.name, facts, execute)
+    return inspect_claims(places.list_bootstrap_claims(cluster, host, facts), host.name, facts, execute)
 
 
-def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:
+def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:
     """Inspect these claims on the host, and return its facts with the occupants that were found.
 
     A busy port whose listener is one of our own services is added to the host's own ports instead.
     """
-    calls = [f"{shlex.join(call)}\n" for call in _calls(claims, facts)]
+    calls = [f"{shlex.join(call)}\n" for call in _list_inspection_calls(claims, facts)]
     if not calls:
         return replace(facts, occupants=())
 
     managed = " ".join(directory.path for directory in claims.directories)
-    functions = without_comments(script("facts/claim_conflicts.sh", {"managed": managed}))
-    answer = answer_to([functions, "open_state\n", *calls], host, execute, PrintedValues)
+    functions = without_comments(render_script("facts/claim_conflicts.sh", {"managed": managed}))
+    answer = run_query([functions, "open_state\n", *calls], host, execute, PrintedValues)
 
     own_paths = facts.ownership.paths.union(answer.all("marked"))
     installed_services = {service for service in claims.units if own_paths.intersection(places.unit_paths(service))}
-    holders = _holders(answer)
+    holders = _parse_port_holders(answer)
     own_ports = {
         port.number
         for port in claims.ports
@@ -67,15 +67,17 @@ def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Fact
     }
 
     occupants: tuple[Occupant, ...] = (
-        *_listeners(claims, {port: port_holders for port, port_holders in holders.items() if port not in own_ports}),
-        *_files(claims, installed_services, answer),
-        *_directories(claims, answer),
+        *_find_foreign_listeners(
+            claims, {port: port_holders for port, port_holders in holders.items() if port not in own_ports}
+        ),
+        *_find_foreign_files(claims, installed_services, answer),
+        *_find_foreign_directories(claims, answer),
     )
     ownership = replace(facts.ownership, own_ports=facts.ownership.own_ports | own_ports)
     return replace(facts, ownership=ownership, occupants=occupants)
 
 
-def _calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, ...]]:
+def _list_inspection_calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, ...]]:
     """Yield a call of a shell function, as its words, for each claim that must be inspected.
 
     Those are the files and directories that are not recorded as ours, and the ports that are in use.
@@ -89,20 +91,25 @@ def _calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, ...]]:
 
     for directory in claims.directories:
         if directory.path not in recorded:
-            yield "inspect_directory", directory.path, entry_words(directory.entries), _mention(directory.path)
+            yield (
+                "inspect_directory",
+                directory.path,
+                format_entries(directory.entries),
+                _make_path_pattern(directory.path),
+            )
 
     yield from (
         ("inspect_port", str(port.number)) for port in claims.ports if port.number in facts.ownership.busy_ports
     )
 
 
-def _mention(path: str) -> str:
+def _make_path_pattern(path: str) -> str:
     """Return an extended regular expression that finds `path` in a configuration file, but not inside a longer path."""
     escaped = re.sub(r"[.+]", r"[\g<0>]", path)
     return f"(^|[^A-Za-z0-9_./-]){escaped}([^A-Za-z0-9_./-]|$)"
 
 
-def _files(claims: Claims, installed: set[str], answer: PrintedValues) -> Iterator[ForeignFile]:
+def _find_foreign_files(claims: Claims, installed: set[str], answer: PrintedValues) -> Iterator[ForeignFile]:
     """Return the existing files that the run would replace or override, and that are not ours.
 
     A file that already has exactly the right content does not count, because it would not be replaced.
@@ -116,12 +123,12 @@ def _files(claims: Claims, installed: set[str], answer: PrintedValues) -> Iterat
     return (ForeignFile(service=service_by_path[path], path=path) for path in digests if path in service_by_path)
 
 
-def _directories(claims: Claims, answer: PrintedValues) -> Iterator[ForeignDirectory]:
+def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator[ForeignDirectory]:
     """Yield the claimed directories that already have content, and are not ours."""
     modes = dict(answer.pairs("directory"))
     file_paths = {file.path for file in claims.files}
 
-    def names(kind: str, path: str) -> tuple[str, ...]:
+    def list_entries(kind: str, path: str) -> tuple[str, ...]:
         """Return the names that the script reported in a directory, except claimed files, which are checked
         separately.
         """
@@ -129,7 +136,7 @@ def _directories(claims: Claims, answer: PrintedValues) -> Iterator[ForeignDirec
         return tuple(name for name in listed if name and f"{path}/{name}" not in file_paths)
 
     for directory in (directory for directory in claims.directories if directory.path in modes):
-        data, others = names("own_names", directory.path), names("other_names", directory.path)
+        data, others = list_entries("own_names", directory.path), list_entries("other_names", directory.path)
         if data or others:
             yield ForeignDirectory(
                 service=directory.service,
@@ -147,7 +154,7 @@ def _is_writable(directory: Directory, status: str) -> bool:
     return directory.owner in ("root", owner) or mode[8] == "w" or (mode[5] == "w" and group == directory.group)
 
 
-def _holders(answer: PrintedValues) -> dict[int, list[PortHolder]]:
+def _parse_port_holders(answer: PrintedValues) -> dict[int, list[PortHolder]]:
     holders: dict[int, list[PortHolder]] = {}
     for port, text in answer.pairs("holder"):
         holders.setdefault(int(port), []).append(PortHolder(*[*text.split(" ", 3), ""][:4]))
@@ -167,7 +174,7 @@ def _is_ours(holder: PortHolder, service: str, installed: set[str], facts: Facts
     return service in installed and (unit == service or in_own_container)
 
 
-def _listeners(claims: Claims, holders: dict[int, list[PortHolder]]) -> Iterator[ForeignListener]:
+def _find_foreign_listeners(claims: Claims, holders: dict[int, list[PortHolder]]) -> Iterator[ForeignListener]:
     """Yield the first of the processes in `holders` that listens on each claimed port."""
     for port in claims.ports:
         for holder in holders.get(port.number, [])[:1]:

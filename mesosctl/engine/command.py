@@ -15,7 +15,7 @@ import secrets
 import shlex
 from collections.abc import Callable
 
-from mesosctl.engine.failure_causes import lost
+from mesosctl.engine.failure_causes import make_connection_lost_error
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import Connection
 
@@ -23,7 +23,7 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 @frozen()
-class Ended:
+class CommandResult:
     """The result of a command."""
 
     status: int
@@ -36,21 +36,21 @@ class Ended:
 
 def run_command(
     connection: Connection, host: str, command: str, on_line: Callable[[str], None], *, joined: bool, timeout: float
-) -> Ended:
+) -> CommandResult:
     """Run a sh command, and pass each line of its output to `on_line` as it arrives.
 
     With `joined`, standard error is merged into the output, which preserves the order of the two. Raises TransportError
     if the connection fails, the output is cut off, or `timeout` seconds pass.
     """
     nonce = secrets.token_hex(8)
-    output = _Output(nonce, on_line)
-    connection.run(_program(command, nonce, joined=joined), output.line, timeout=timeout)
+    output = _OutputParser(nonce, on_line)
+    connection.run(_wrap_command(command, nonce, joined=joined), output.handle_line, timeout=timeout)
     if output.status is None:
-        raise lost(host)
-    return Ended(output.status, output.empty, "\n".join(output.errors))
+        raise make_connection_lost_error(host)
+    return CommandResult(output.status, output.empty, "\n".join(output.errors))
 
 
-def _program(command: str, nonce: str, *, joined: bool) -> str:
+def _wrap_command(command: str, nonce: str, *, joined: bool) -> str:
     """Return the sh program that runs `command`, and prints its output and exit status between the marker lines."""
     head = f"PATH={PATH}\nexport PATH\ncd\nmain() {{\nprintf '%s\\n' '{nonce} begin'\n"
     run = f"(eval {shlex.quote(command)})"
@@ -63,7 +63,7 @@ def _program(command: str, nonce: str, *, joined: bool) -> str:
     )
 
 
-class _Output:
+class _OutputParser:
     """Extracts a command's output, errors and exit status from the lines that the host prints."""
 
     def __init__(self, nonce: str, on_line: Callable[[str], None]) -> None:
@@ -79,7 +79,7 @@ class _Output:
         """
         self.status: int | None = None
 
-    def line(self, line: str) -> None:
+    def handle_line(self, line: str) -> None:
         """Process one line that the host has printed."""
         if not self._begun or self.status is not None:
             self._begun = self._begun or line == self._begin

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.facts import root_login
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.addresses import is_address
@@ -21,12 +21,12 @@ from mesosctl.tasks.proxy import package_managers
 from mesosctl.templates.filters import sh
 
 
-def program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
+def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
     """Return the shell code that gathers the facts `Extra.PREFLIGHT`, and optionally `Extra.PREREQUISITES`.
 
     It runs after facts/host.sh.
     """
-    connections = list(ports.calls(cluster, host))
+    connections = list(ports.list_outgoing_connections(cluster, host))
     names = [
         peer.name for peer in (host, *(other for other, _ in connections)) if not is_named_after_foreign_address(peer)
     ]
@@ -34,17 +34,17 @@ def program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
         "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
         "knocks": "\n".join(f"{other.address} {port.number}" for other, port in connections),
     }
-    rest = _prerequisites(cluster, host) if prerequisites else "wait\n"
-    return script("engine/deep_facts.sh", variables) + _root_login(cluster) + rest
+    rest = _build_prerequisites_query(cluster, host) if prerequisites else "wait\n"
+    return render_script("engine/deep_facts.sh", variables) + _build_root_login_query(cluster) + rest
 
 
-def knock_program(targets: Iterable[tuple[str, int]]) -> str:
+def build_knock_program(targets: Iterable[tuple[str, int]]) -> str:
     """Return a program that only tries to connect to these addresses and ports, without resolving any name."""
     knocks = "\n".join(f"{address} {port}" for address, port in targets)
-    return script("engine/deep_facts.sh", {"names": "", "knocks": knocks}) + "wait\n"
+    return render_script("engine/deep_facts.sh", {"names": "", "knocks": knocks}) + "wait\n"
 
 
-def _root_login(cluster: Cluster) -> str:
+def _build_root_login_query(cluster: Cluster) -> str:
     """Return shell code that asks sshd whether root may log in from a master.
 
     Only the first master is tested, because each query makes sshd load all host keys.
@@ -56,37 +56,41 @@ def _root_login(cluster: Cluster) -> str:
     return f"master={sh(masters[0].ip)}\n{root_login.QUESTION} | {report_lines}\n"
 
 
-def _prerequisites(cluster: Cluster, host: Host) -> str:
+def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
     """Return shell code that checks the host's Python, its free disk space and its package sources.
 
     The package sources are tried with the proxy settings that `bootstrap` will write, not with the host's current ones.
     """
-    exports = [f"export {name}={sh(value)}" for name, value in proxy_url.environment(cluster)]
+    exports = [f"export {name}={sh(value)}" for name, value in proxy_url.list_package_manager_variables(cluster)]
     variables = {
         "manager_proxy": "; ".join(exports) or ":",
         "proxy_ca": "".join(cluster.proxy.authorities),
         "apt_name": package_managers.APT_CONF.rpartition("/")[2],
         "apt_conf": package_managers.apt_conf(cluster),
         "dnf_conf": package_managers.dnf_conf(cluster),
-        "repositories": _docker_repository(cluster, host, "docker"),
-        "without_apt": _docker_repository(cluster, host, "auto"),
+        "repositories": _get_docker_repository(cluster, host, "docker"),
+        "without_apt": _get_docker_repository(cluster, host, "auto"),
         "from_epel": " ".join(acme_packages(cluster)) if host.has(Role.INGRESS) else "",
         "bundle": "1" if cluster.bundle else "",
-        "data_folders": "\n".join(data_folders(cluster, host)),
+        "data_folders": "\n".join(list_data_folders(cluster, host)),
         "docker": "1" if host.has(Role.AGENT) else "",
     }
 
-    return interpreter.question() + script("engine/free_space.sh", {}) + script("engine/prerequisites.sh", variables)
+    return (
+        interpreter.build_python_check()
+        + render_script("engine/free_space.sh", {})
+        + render_script("engine/prerequisites.sh", variables)
+    )
 
 
-def data_folders(cluster: Cluster, host: Host) -> list[str]:
+def list_data_folders(cluster: Cluster, host: Host) -> list[str]:
     """Return the directories in which a host's roles keep data and logs, and in which mesosctl keeps replaced files."""
     folders = ["/var/lib/mesosctl"]
-    for component in components.of(host):
+    for component in components.list_components(host):
         folders += component.folders(cluster, host).all
     return list(dict.fromkeys(folders))
 
 
-def _docker_repository(cluster: Cluster, host: Host, source: str) -> str:
+def _get_docker_repository(cluster: Cluster, host: Host, source: str) -> str:
     """Return the URL of Docker's repository if the host is an agent and `docker.source` is `source`, or else ""."""
     return f"{cluster.docker.repository}/" if host.has(Role.AGENT) and cluster.docker.source == source else ""

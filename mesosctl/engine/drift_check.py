@@ -84,7 +84,7 @@ class DriftCheck:
         self._notified: dict[str, frozenset[str]] = dict.fromkeys(self._findings, frozenset())
         """For each host, the services that the stages reported so far would restart."""
 
-    def hosts_needing(self, position: int, cluster: Cluster) -> list[Host]:
+    def find_hosts_to_change(self, position: int, cluster: Cluster) -> list[Host]:
         """Return the hosts that a step has to be applied to, and add the results of all other hosts to the report.
 
         In a dry run the list is empty, because all results come from the check.

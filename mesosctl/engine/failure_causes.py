@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from mesosctl.engine.lock_holder import Holder, LockedError
-from mesosctl.engine.service_log import message_of, reason
+from mesosctl.engine.service_log import find_reason_line, strip_log_prefix
 from mesosctl.model.report import HostFailure, Result, Status
 from mesosctl.transport import TransportError
 
@@ -104,16 +104,16 @@ A cause without such texts is detected by mesosctl's own shell programs, which r
 
 def classify_failure(host: str, result: Result) -> TransportError:
     """Return the error for a resource that failed on a host. For a service, it quotes the log line that says why."""
-    cause, fix = _cause(result.message, result.cause) or ("resource", None)
+    cause, fix = _match_cause(result.message, result.cause) or ("resource", None)
     message = result.message
     if result.resource.startswith("service "):
         # services.sh prints the error lines of the service's log after a blank line.
         service_message, _, log_text = message.rpartition("\n\n")
-        message = _with_reason(service_message, log_text.splitlines()) if service_message else message
+        message = _add_reason_from_log(service_message, log_text.splitlines()) if service_message else message
     return TransportError(cause, f"{result.resource}: {message}", host=host, fix=fix)
 
 
-def why_not_locked(host: str, reason: str, named: str = "", holder: str = "") -> TransportError:
+def make_lock_error(host: str, reason: str, named: str = "", holder: str = "") -> TransportError:
     """Return the error for a host that could not be locked.
 
     If another run has the lock, `holder` describes that run. Otherwise the lock could not be written: `reason` is the
@@ -121,11 +121,11 @@ def why_not_locked(host: str, reason: str, named: str = "", holder: str = "") ->
     """
     if holder:
         return LockedError(host, Holder.parse(holder))
-    cause, fix = _cause(reason, named) or ("locked", None)
+    cause, fix = _match_cause(reason, named) or ("locked", None)
     return TransportError(cause, reason, host=host, fix=fix)
 
 
-def _cause(message: str, named: str = "") -> tuple[str, str] | None:
+def _match_cause(message: str, named: str = "") -> tuple[str, str] | None:
     """Return the id and the fix of the first cause that has the id `named` or whose text is in `message`, or None."""
     for cause, signs, fix in SIGNS:
         if cause == named or any(sign.lower() in message.lower() for sign in signs):
@@ -133,33 +133,36 @@ def _cause(message: str, named: str = "") -> tuple[str, str] | None:
     return None
 
 
-def advised_for(command: str, failure: HostFailure) -> HostFailure:
+def adapt_fix_to_command(command: str, failure: HostFailure) -> HostFailure:
     """Return the failure with a fix that tells the user to run `command`, where it would otherwise say `bootstrap`."""
     fixes = {cause: fix for cause, _, fix in SIGNS if cause in _FIXED_BY_INSTALLING}
     return replace(failure, fix=fixes[failure.cause].format(command=command)) if failure.cause in fixes else failure
 
 
-def why_exiting(host: str, service: str, faults: Sequence[str]) -> TransportError:
+def make_crash_loop_error(host: str, service: str, faults: Sequence[str]) -> TransportError:
     """Return the error for a service that keeps exiting. It quotes the one of the log lines `faults` that says why."""
-    message = _with_reason("the service keeps exiting", faults).partition("\n")[0]
+    message = _add_reason_from_log("the service keeps exiting", faults).partition("\n")[0]
     result = Result(resource=f"service {service}", status=Status.FAILED, message=message, cause=KEEPS_EXITING)
     return classify_failure(host, result)
 
 
-def _with_reason(message: str, faults: Sequence[str]) -> str:
+def _add_reason_from_log(message: str, faults: Sequence[str]) -> str:
     """Return `message` with the most telling of the log lines `faults` added to its first line.
 
     The other log lines follow at the end. A line that matches a known cause is preferred.
     """
-    reason_line = reason([line for line in faults if _cause(line)] or faults)
+    reason_line = find_reason_line([line for line in faults if _match_cause(line)] or faults)
     first_line, *other_lines = message.splitlines()
     other_lines += [line for line in faults if line != reason_line]
     return "\n".join(
-        (f"{first_line.removesuffix(':')}: {message_of(reason_line)}" if reason_line else first_line, *other_lines)
+        (
+            f"{first_line.removesuffix(':')}: {strip_log_prefix(reason_line)}" if reason_line else first_line,
+            *other_lines,
+        )
     )
 
 
-def lost(host: str) -> TransportError:
+def make_connection_lost_error(host: str) -> TransportError:
     """Return the error for a program on a host whose output ended before its last line."""
     return TransportError(
         "connection-lost",
@@ -169,6 +172,6 @@ def lost(host: str) -> TransportError:
     )
 
 
-def failure_of(error: TransportError, mask: Callable[[str], str]) -> HostFailure:
+def to_host_failure(error: TransportError, mask: Callable[[str], str]) -> HostFailure:
     """Convert an error to the failure that the report shows, with secrets masked."""
     return HostFailure(cause=error.cause, message=mask(error.what), fix=error.fix or "")

@@ -18,8 +18,8 @@ import time
 
 from mesosctl import facts
 from mesosctl.engine import deep_facts
-from mesosctl.engine.claim_conflicts import with_occupants
-from mesosctl.engine.failure_causes import lost, why_not_locked
+from mesosctl.engine.claim_conflicts import add_occupants
+from mesosctl.engine.failure_causes import make_connection_lost_error, make_lock_error
 from mesosctl.engine.host_program import Execute
 from mesosctl.facts import (
     Facts,
@@ -39,10 +39,10 @@ from mesosctl.facts import (
     zookeeper,
 )
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.facts.extras import Extra, without
+from mesosctl.facts.extras import Extra, mark_not_gathered
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.program import Lock, assemble, unindented, without_comments
-from mesosctl.resources.reader import Awaited, unheard
+from mesosctl.resources.program import Lock, assemble, without_comments, without_indentation
+from mesosctl.resources.reader import Awaited, ignore_progress
 from mesosctl.tasks import ports
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.components import COMPONENTS
@@ -75,7 +75,7 @@ def gather(
     lock: Lock | None = None,
     deep: bool = False,
     prerequisites: bool = True,
-    awaited: Awaited = unheard,
+    awaited: Awaited = ignore_progress,
 ) -> Facts:
     """Run the facts program on a host, and return its facts.
 
@@ -87,21 +87,26 @@ def gather(
     """
     nonce = secrets.token_hex(8)
     reader = FactsReader(nonce, awaited)
-    execute(_program(cluster, host, nonce=nonce, lock=lock, deep=deep, prerequisites=prerequisites), reader.line)
+    execute(
+        _build_facts_program(cluster, host, nonce=nonce, lock=lock, deep=deep, prerequisites=prerequisites),
+        reader.add_line,
+    )
     if reader.locked:
-        raise why_not_locked(host.name, reader.locked, reader.first("cause"), reader.first("held_by"))
+        raise make_lock_error(host.name, reader.locked, reader.first("cause"), reader.first("held_by"))
     if not reader.complete:
-        raise lost(host.name)
+        raise make_connection_lost_error(host.name)
 
-    gathered = reader.facts()
-    certificate_ends.note(host.name, gathered.certificates)
+    gathered = reader.build_facts()
+    certificate_ends.record_expiries(host.name, gathered.certificates)
     if deep:
         omitted = (Extra.PACKAGES,) if prerequisites else (Extra.PACKAGES, Extra.PREREQUISITES)
-        return with_occupants(cluster, host, without(gathered, *omitted), execute)
-    return without(gathered, *Extra)
+        return add_occupants(cluster, host, mark_not_gathered(gathered, *omitted), execute)
+    return mark_not_gathered(gathered, *Extra)
 
 
-def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, deep: bool, prerequisites: bool) -> str:
+def _build_facts_program(
+    cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, deep: bool, prerequisites: bool
+) -> str:
     """Return the sh program that prints a host's facts. It begins with the variables that the `.sh` files expect."""
     users = sorted({"root", host.ssh.user, *cluster.proxy.users})
     settings = {
@@ -111,33 +116,33 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
         "programs": " ".join(PROGRAMS),
         "marathon": cluster.marathon.home,
         "components": "|".join(component.service for component in COMPONENTS),
-        "ports": " ".join(f"{port.number}:{port.program}" for port in ports.listening(cluster, host)),
+        "ports": " ".join(f"{port.number}:{port.program}" for port in ports.list_listening_ports(cluster, host)),
         "mesos_launcher": LAUNCHER,
         "mesos_conf": configuration_directory(cluster),
-        **firewall_rules.variables(cluster),
+        **firewall_rules.build_fact_variables(cluster),
     }
     for topic in TOPICS.values():
         settings |= topic.variables(cluster, host)
 
     variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in settings.items())
-    body = [f"{variables}\n", _script(), certificate_expiry.question(cluster)]
+    body = [f"{variables}\n", _load_facts_script(), certificate_expiry.build_certificate_query(cluster)]
     if deep:
-        body.append(deep_facts.program(cluster, host, prerequisites=prerequisites))
+        body.append(deep_facts.build_program(cluster, host, prerequisites=prerequisites))
     return assemble(body, nonce=nonce, write=lock is not None, lock=lock)
 
 
 @functools.cache
-def _script() -> str:
+def _load_facts_script() -> str:
     """Return the `.sh` files of the package `facts` as one text, without comments and indentation."""
     folder = importlib.resources.files(facts)
     names = ("host", "ownership", "firewall", *TOPICS, *IDENTITY)
-    return unindented(without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in names)))
+    return without_indentation(without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in names)))
 
 
 class FactsReader(PrintedValues):
     """Collects the lines that the facts program prints, and converts them to a `Facts`."""
 
-    def __init__(self, nonce: str, awaited: Awaited = unheard) -> None:
+    def __init__(self, nonce: str, awaited: Awaited = ignore_progress) -> None:
         super().__init__(nonce)
         self._awaited = awaited
         self._asked_at = time.time()
@@ -152,9 +157,9 @@ class FactsReader(PrintedValues):
         """The reason why the host's lock could not be taken, or "" if it was taken."""
         return self.first("lock").partition(" ")[2]
 
-    def line(self, line: str) -> None:
+    def add_line(self, line: str) -> None:
         """Store a line. Also report at once if the program waits for the lock, and time the host's clock reading."""
-        super().line(line)
+        super().add_line(line)
         if line.startswith(f"{self._prefix}awaited "):
             self._awaited(self.first("awaited"))
         if line.startswith(f"{self._prefix}clock "):
@@ -162,14 +167,14 @@ class FactsReader(PrintedValues):
             self.clock = float(self.first("clock")) - answered_at
             self.clock_uncertainty = max(0.0, answered_at - self._asked_at)
 
-    def facts(self) -> Facts:
+    def build_facts(self) -> Facts:
         """Return the facts that the collected lines describe. Call this after the program has ended."""
         os_id, version, codename, like = [*self.first("os").split("|"), "", "", "", ""][:4]
         kernel = self.first("kernel").split()
         selinux = {"1": "enforcing", "0": "permissive"}.get(self.first("selinux"))
         selinux_config = self.first("selinux_config")
-        family = _family(os_id, like)
-        manager = _manager(family, self.all("manager"))
+        family = _detect_family(os_id, like)
+        manager = _choose_package_manager(family, self.all("manager"))
 
         return Facts(
             os_id=os_id,
@@ -177,7 +182,9 @@ class FactsReader(PrintedValues):
             os_codename=codename,
             family=family,
             package_manager=manager,
-            installed_packages=_installed(self.first("apt_packages" if manager == "apt" else "rpm_packages")),
+            installed_packages=_parse_installed_packages(
+                self.first("apt_packages" if manager == "apt" else "rpm_packages")
+            ),
             init=self.first("init") or "script",
             hostname=kernel[0] if kernel else "",
             kernel=kernel[1] if len(kernel) > 1 else "",
@@ -187,7 +194,7 @@ class FactsReader(PrintedValues):
             cpus=int(self.first("cpus") or 1),
             memory_mb=int(self.first("memory") or 0) // 1024,
             disk_free_mb={path: int(free) // 1024 for free, path in self.pairs("disk")},
-            mounts=dict(_mount(value) for value in self.all("mount")),
+            mounts=dict(_parse_mount(value) for value in self.all("mount")),
             sudo_logs_input=bool(self.first("sudo_logs_input")),
             clock=self.clock,
             clock_uncertainty=self.clock_uncertainty,
@@ -206,13 +213,13 @@ class FactsReader(PrintedValues):
             homes=dict(self.pairs("home")),
             groups=dict(self.pairs("group")),
             listeners=tuple(parse_listener(value) for value in self.all("listener"))
-            + tuple(_socket(value) for value in self.all("socket")),
+            + tuple(_parse_proc_socket(value) for value in self.all("socket")),
             names={name: tuple(addresses.split()) for name, addresses in self.pairs("name")},
             port_probes=dict(parse_knock(value) for value in self.all("knock")),
             sources=dict(self.pairs("source")),
             unoffered_packages=tuple(self.all("unoffered")),
             time_service=self.first("time_service"),
-            certificates=certificate_expiry.read(self.all("certificates")),
+            certificates=certificate_expiry.parse_certificate_answers(self.all("certificates")),
             replaced_python=self.first("python_replaced"),
             cloud_init_hosts=bool(self.first("cloud_init_hosts")),
             container=self.first("container") not in ("", "none"),
@@ -235,7 +242,7 @@ class FactsReader(PrintedValues):
             firewall=firewall.read(self),
             network=network.read(self),
             ownership=ownership.read(self),
-            root_login=root_login.read(self.all("root_login")),
+            root_login=root_login.parse_sshd_settings(self.all("root_login")),
             proxy_files=proxy.read(self),
             ssh=ssh.read(self),
             zookeeper=zookeeper.read(self),
@@ -245,7 +252,7 @@ class FactsReader(PrintedValues):
         )
 
 
-def _family(os_id: str, like: str) -> str:
+def _detect_family(os_id: str, like: str) -> str:
     """Return `debian`, `redhat` or "", from the fields ID and ID_LIKE of /etc/os-release."""
     names = {os_id, *like.split()}
     if names & {"debian", "ubuntu"}:
@@ -253,7 +260,7 @@ def _family(os_id: str, like: str) -> str:
     return "redhat" if names & {"rhel", "fedora", "centos", "rocky", "almalinux"} else ""
 
 
-def _manager(family: str, installed: list[str]) -> str:
+def _choose_package_manager(family: str, installed: list[str]) -> str:
     """Return the installed package manager that belongs to the OS family, or else any installed one.
 
     A host may have the other family's package manager too, as a mere tool.
@@ -263,7 +270,7 @@ def _manager(family: str, installed: list[str]) -> str:
 
 
 @functools.lru_cache(maxsize=64)  # hosts with the same packages share the set
-def _installed(listing: str) -> frozenset[str]:
+def _parse_installed_packages(listing: str) -> frozenset[str]:
     """Return the names of the installed packages from words of the form `STATUS:NAME`.
 
     The result is cached, so that hosts with the same packages share one set in memory.
@@ -287,7 +294,7 @@ def _load_per_cpu(value: str) -> float:
     return float(load) / int(processors) if processors.isdigit() and int(processors) else 0.0
 
 
-def _mount(value: str) -> tuple[str, Mount]:
+def _parse_mount(value: str) -> tuple[str, Mount]:
     """Parse `OPTIONS POINT DIRECTORY` from prerequisites.sh into the directory and the mount that contains it."""
     options, point, directory = value.split(" ", 2)
     return directory, Mount(point, frozenset(options.split(",")))
@@ -299,7 +306,7 @@ def parse_knock(value: str) -> tuple[tuple[str, int], str]:
     return (address, int(port)), result
 
 
-def _socket(value: str) -> ListeningPort:
+def _parse_proc_socket(value: str) -> ListeningPort:
     """Parse a listening socket from /proc/net/tcp, which has a hexadecimal address and port, and no process."""
     address, _, port = value.rpartition(":")
     return ListeningPort(int(port, 16), address, "", 0)

@@ -10,9 +10,9 @@ from __future__ import annotations
 import secrets
 from collections.abc import Callable, Sequence
 
-from mesosctl.engine.failure_causes import classify_failure, lost, why_not_locked
+from mesosctl.engine.failure_causes import classify_failure, make_connection_lost_error, make_lock_error
 from mesosctl.resources.program import Lock, Mode, compile_program
-from mesosctl.resources.reader import Awaited, Finished, ResultReader, Started, unheard
+from mesosctl.resources.reader import Awaited, Finished, ResultReader, Started, ignore_progress
 from mesosctl.resources.types import Resource
 
 Execute = Callable[[str, Callable[[str], None]], None]
@@ -36,9 +36,9 @@ class HostProgram:
         lock: Lock | None = None,
         unlock: bool = False,
         dirty: frozenset[str] = frozenset(),
-        started: Started = unheard,
-        finished: Finished = unheard,
-        awaited: Awaited = unheard,
+        started: Started = ignore_progress,
+        finished: Finished = ignore_progress,
+        awaited: Awaited = ignore_progress,
     ) -> None:
         """Compile the program. Nothing is sent yet.
 
@@ -70,9 +70,9 @@ class HostProgram:
         reader = self.reader
         execute(self._program, reader.line)
         if reader.locked:
-            raise why_not_locked(self._host, reader.locked, reader.cause, reader.holder)
+            raise make_lock_error(self._host, reader.locked, reader.cause, reader.holder)
         if reader.failed:
             raise classify_failure(self._host, reader.failed)
         if not reader.complete:
-            raise lost(self._host)
+            raise make_connection_lost_error(self._host)
         return reader

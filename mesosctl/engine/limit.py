@@ -44,7 +44,7 @@ def parse(words: Iterable[str], cluster: DeclaredCluster, stages: Sequence[str] 
         elif name in stages:
             stage_names.add(name)
         else:
-            raise _unknown(name, cluster, stages)
+            raise _make_unknown_name_error(name, cluster, stages)
 
     hosts = list(cluster.hosts)
     if host_names:
@@ -56,7 +56,7 @@ def parse(words: Iterable[str], cluster: DeclaredCluster, stages: Sequence[str] 
     return Limit(hosts=tuple(hosts), stages=frozenset(stage_names) or None)
 
 
-def _unknown(name: str, cluster: DeclaredCluster, stages: Sequence[str]) -> UsageError:
+def _make_unknown_name_error(name: str, cluster: DeclaredCluster, stages: Sequence[str]) -> UsageError:
     known = [*(host.name for host in cluster.hosts), *_ROLES, *stages]
     near = difflib.get_close_matches(name, known, 1)
     hint = f"did you mean {near[0]}? " if near else ""

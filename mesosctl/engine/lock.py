@@ -24,13 +24,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TextIO
 
-from mesosctl.engine.failure_causes import LOCK_LOST, why_not_locked
+from mesosctl.engine.failure_causes import LOCK_LOST, make_lock_error
 from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.errors import RefusedError
 from mesosctl.model import DeclaredCluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.program import Lock
-from mesosctl.resources.reader import unheard
+from mesosctl.resources.reader import ignore_progress
 from mesosctl.transport import TransportError
 
 CUT_OFF = ("interrupted", "timeout", "connection-lost")
@@ -91,10 +91,15 @@ class ClusterLock:
     """
 
     def __init__(
-        self, cluster: DeclaredCluster, run_id: str, action: str, seconds: int, warn: Callable[[str], None] = unheard
+        self,
+        cluster: DeclaredCluster,
+        run_id: str,
+        action: str,
+        seconds: int,
+        warn: Callable[[str], None] = ignore_progress,
     ) -> None:
         self._local = LocalLock(cluster, run_id, action)
-        self.on_host = host_lock(cluster, run_id, action, seconds)
+        self.on_host = make_host_lock(cluster, run_id, action, seconds)
         self.warn = warn
         self.hosts: dict[str, Host] = {}
         """The hosts that may still have our lock, and so must be unlocked at the end, by name."""
@@ -103,14 +108,14 @@ class ClusterLock:
         self._lost_on = ""
 
     @contextmanager
-    def during(self, host: Host, *, unlock: bool = False) -> Iterator[Lock]:
+    def track_program(self, host: Host, *, unlock: bool = False) -> Iterator[Lock]:
         """Provide the lock for one program on `host`, which the body of the `with` runs, and record what became of it.
 
         `unlock` says that the program releases the lock when it ends. Once the lock on any host has been lost, this
         raises TransportError for every host.
         """
         if self._lost_on:
-            raise why_not_locked(host.name, f"this run has lost its lock on {self._lost_on}", LOCK_LOST)
+            raise make_lock_error(host.name, f"this run has lost its lock on {self._lost_on}", LOCK_LOST)
 
         was_held, is_first = host.name in self.held, host.name not in self.hosts
         self.hosts[host.name] = host
@@ -135,7 +140,7 @@ class ClusterLock:
         else:
             self.held.add(host.name)
 
-    def awaiting(self, host: Host, holder: str) -> None:
+    def warn_of_waiting(self, host: Host, holder: str) -> None:
         """Tell the operator that a host is waiting for a program that an interrupted run has left running there."""
         leftover = Holder.parse(holder)
         self.warn(f"{host.name}: waiting up to 2 minutes for {leftover.work}, left by {leftover}")
@@ -144,15 +149,15 @@ class ClusterLock:
         self._local.release()
 
 
-def host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: int) -> Lock:
+def make_host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: int) -> Lock:
     """Return the description of the lock that a run of this process takes on each host."""
     # Runs with another state folder do not share the file lock, so they count as another control machine.
     file = hashlib.sha256(os.fsencode(ClusterState(cluster.state_dir).lock.resolve())).hexdigest()[:8]
-    machine = f"{_machine()}-{os.getuid()}-{file}"
+    machine = f"{_compute_machine_id()}-{os.getuid()}-{file}"
     return Lock(run=run_id, control_machine=machine, seconds=seconds, owner=owner(), action=action, client=os.getpid())
 
 
-def release_program(run_id: str) -> str:
+def build_unlock_script(run_id: str) -> str:
     """Return shell code that releases a run's lock on a host. It prints `held_by` if a program of the run still
     runs.
     """
@@ -161,7 +166,7 @@ def release_program(run_id: str) -> str:
 
 def is_running_here(holder: Holder) -> bool:
     """Return whether the lock's holder is another live process on this machine, under any user and state folder."""
-    if not holder.client or not holder.control_machine.startswith(f"{_machine()}-"):
+    if not holder.client or not holder.control_machine.startswith(f"{_compute_machine_id()}-"):
         return False
     try:
         os.kill(holder.client, 0)
@@ -177,7 +182,7 @@ def owner() -> str:
     return f"{getpass.getuser()}@{socket.gethostname()}"
 
 
-def _machine() -> str:
+def _compute_machine_id() -> str:
     """Return an id of this machine. It includes the host name, because containers of one image may share a machine
     id.
     """

@@ -55,7 +55,7 @@ class Holder:
 
     def __str__(self) -> str:
         purpose = f" for {self.action}" if self.action else ""
-        return f"{self.owner}{purpose}{f' since {_moment(self.since)}' if self.since else ''} (run {self.run})"
+        return f"{self.owner}{purpose}{f' since {_format_moment(self.since)}' if self.since else ''} (run {self.run})"
 
     @property
     def work(self) -> str:
@@ -71,7 +71,7 @@ class LockedError(TransportError):
         self.holder = holder
 
 
-def by_run(holders: Mapping[str, Holder]) -> list[tuple[Holder, list[str]]]:
+def group_by_run(holders: Mapping[str, Holder]) -> list[tuple[Holder, list[str]]]:
     """Group the holders of several hosts by run. Return each run's earliest holder, with the names of its hosts."""
     hosts: dict[str, list[str]] = {}
     for name, holder in holders.items():
@@ -84,11 +84,11 @@ def by_run(holders: Mapping[str, Holder]) -> list[tuple[Holder, list[str]]]:
     return groups
 
 
-def locks_text(holders: Mapping[str, Holder]) -> str:
+def describe_locks(holders: Mapping[str, Holder]) -> str:
     """Return a line for each run that holds locks, and lines for the first few hosts on which a program still runs."""
     lines = [
         f"{host_list(names, 60)} {'is' if len(names) == 1 else 'are'} locked by {holder}"
-        for holder, names in by_run(holders)
+        for holder, names in group_by_run(holders)
     ]
     working = [f"{name} is still working on {holder.work}" for name, holder in holders.items() if holder.program]
     if len(working) > 4:
@@ -96,16 +96,16 @@ def locks_text(holders: Mapping[str, Holder]) -> str:
     return "\n  ".join([*lines, *working])
 
 
-def locked_out(holders: Mapping[str, Holder], control_machine: str) -> RefusedError:
+def make_locked_refusal(holders: Mapping[str, Holder], control_machine: str) -> RefusedError:
     """Return the error for a run from `control_machine` that finds hosts locked.
 
     If all locks come from that same machine, an interrupted run has left programs running, and the advice is to wait.
     """
     is_leftover = all(holder.control_machine == control_machine for holder in holders.values())
-    return RefusedError(locks_text(holders), fix=FINISHING if is_leftover else UNLOCK)
+    return RefusedError(describe_locks(holders), fix=FINISHING if is_leftover else UNLOCK)
 
 
-def _moment(moment: float) -> str:
+def _format_moment(moment: float) -> str:
     """Return a past time for a message: the time of day and how long ago it was, or after two hours the date and
     time.
     """

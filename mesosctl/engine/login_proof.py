@@ -23,7 +23,7 @@ LOGIN_LOST = "login-lost"
 TIMEOUT = 60.0
 
 
-def waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Resource]]) -> list[list[Host]]:
+def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Resource]]) -> list[list[Host]]:
     """Split the hosts into those that go first and, if there are any, those that wait for them.
 
     A host waits if its packages may upgrade libraries, and an earlier host has the same system and the same upgrades.
@@ -32,7 +32,11 @@ def waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Reso
     waiting: list[Host] = []
     seen_kinds: set[object] = set()
     for host in hosts:
-        if _packages(resources[host.name]) and (facts := run.facts.get(host.name)) and Extra.PACKAGES.is_in(facts):
+        if (
+            _select_package_resources(resources[host.name])
+            and (facts := run.facts.get(host.name))
+            and Extra.PACKAGES.is_in(facts)
+        ):
             # Debian's packages declare which libraries they work with, so there only a known upgrade is a risk. On the
             # RHEL family, a package with unknown effects is one too.
             is_at_risk = facts.packages.upgraded or (facts.family == "redhat" and facts.packages.unforeseen)
@@ -45,18 +49,18 @@ def waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Reso
 
 
 @contextmanager
-def around(run: Run, host: Host, stage: str, resources: Sequence[Resource]) -> Iterator[None]:
+def guard_ssh_login(run: Run, host: Host, stage: str, resources: Sequence[Resource]) -> Iterator[None]:
     """Wrap the code that applies `resources` to a host, and test a new SSH login afterwards if packages have changed.
 
     Raises TransportError if that login fails. It also raises beforehand, without changing anything, if packages are
     about to change and another host has already lost its login.
     """
-    packages = _packages(resources)
+    packages = _select_package_resources(resources)
     if not packages:
         yield
         return
 
-    _hold_back(run, host, packages)
+    _refuse_after_lost_login(run, host, packages)
     results, ids = run.stage_report(host, stage).results, {item.id for item in packages}
     try:
         yield
@@ -64,18 +68,18 @@ def around(run: Run, host: Host, stage: str, resources: Sequence[Resource]) -> I
         # Test the login anyway, because a failed installation may have upgraded some packages.
         touched = any(result.resource in ids and result.status in (Status.CHANGED, Status.FAILED) for result in results)
         if touched and any(result.status is Status.FAILED for result in results):
-            _log_in(run, host, f"\nThe stage also failed: {error.what}")
+            _test_new_login(run, host, f"\nThe stage also failed: {error.what}")
         raise
 
     if any(result.resource in ids and result.status is Status.CHANGED for result in results):
-        _log_in(run, host)
+        _test_new_login(run, host)
 
 
-def _packages(resources: Sequence[Resource]) -> list[Resource]:
+def _select_package_resources(resources: Sequence[Resource]) -> list[Resource]:
     return [item for item in resources if isinstance(item, Packages | PackageVersions | Updates)]
 
 
-def _hold_back(run: Run, host: Host, packages: Sequence[Resource]) -> None:
+def _refuse_after_lost_login(run: Run, host: Host, packages: Sequence[Resource]) -> None:
     """Raise TransportError if another host has lost its login, and a dry run shows that packages would change here."""
     broken_host = next((name for name, failure in run.report.failures.items() if failure.cause == LOGIN_LOST), "")
     if broken_host and any(result.status is Status.PENDING for result in run.dry_run(host, packages).results.values()):
@@ -87,7 +91,7 @@ def _hold_back(run: Run, host: Host, packages: Sequence[Resource]) -> None:
         )
 
 
-def _log_in(run: Run, host: Host, extra_message: str = "") -> None:
+def _test_new_login(run: Run, host: Host, extra_message: str = "") -> None:
     """Open a new SSH connection and run an empty program. If that fails, raise an error with advice for the repair.
 
     `extra_message` is appended to the error's message.
@@ -106,14 +110,14 @@ def _log_in(run: Run, host: Host, extra_message: str = "") -> None:
         upgrade = "apt-get install openssh-server" if facts and facts.family == "debian" else "dnf upgrade 'openssh*'"
         raise TransportError(
             LOGIN_LOST,
-            f"a new SSH login fails since packages were changed: {error.what}{_complaint(run, host)}{extra_message}",
+            f"a new SSH login fails since packages were changed: {error.what}{_run_sshd_self_test(run, host)}{extra_message}",
             host=host.name,
             fix=f"keep any open SSH session to this host. There, or on its console, run `sshd -t`, `{upgrade}` and "
             "`systemctl restart sshd`. Do not run this again until you can log in: other hosts would be next",
         ) from None
 
 
-def _complaint(run: Run, host: Host) -> str:
+def _run_sshd_self_test(run: Run, host: Host) -> str:
     """Run `sshd -t` over the connection that is still open, and return its complaint, or "" if it has none."""
     with suppress(TransportError):
         result = run.connection(host).run("PATH=$PATH:/usr/sbin; sshd -t\n", lambda line: None, timeout=TIMEOUT)

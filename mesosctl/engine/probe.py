@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import Kind, answer_to
+from mesosctl.engine.scripts import Kind, run_query
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Host
 
@@ -37,4 +37,4 @@ def ask_one(run: Run, host: Host, body: str, answer_of: Callable[[str], Kind], *
 
     `answer_of` is the class that collects the lines, or another function that creates a collector for a nonce.
     """
-    return answer_to([body], host.name, partial(run.connection(host).run, timeout=timeout), answer_of)
+    return run_query([body], host.name, partial(run.connection(host).run, timeout=timeout), answer_of)

@@ -38,12 +38,12 @@ class RollingMember:
     """Whether the restart stops the tasks that run on the host."""
 
 
-def deciding(resources: Sequence[Resource]) -> list[Resource]:
+def select_restart_resources(resources: Sequence[Resource]) -> list[Resource]:
     """Return the resources that the dry run needs: the services, and whatever causes or prevents their restart."""
     return [resource for resource in resources if resource.notify or isinstance(resource, Service | Obstacle)]
 
 
-def member(dry_run: ResultReader) -> RollingMember:
+def read_member_state(dry_run: ResultReader) -> RollingMember:
     """Return the state of a host's service from the results of its dry run."""
     restarts = any(
         result.status is Status.PENDING and Action.RESTART in result.actions for result in dry_run.results.values()
@@ -59,7 +59,7 @@ def member(dry_run: ResultReader) -> RollingMember:
     return RollingMember(mode=mode, restarts=restarts, obstacle=next(obstacles, ""), ends_tasks=ends_tasks)
 
 
-def order(members: Mapping[str, RollingMember], needed: int) -> tuple[list[str], list[str]]:
+def plan_restart_order(members: Mapping[str, RollingMember], needed: int) -> tuple[list[str], list[str]]:
     """Return the hosts that go first and together, and those that then restart one at a time, with the leader last.
 
     `needed` is how many members must be serving, or 0 if the service needs no quorum.
@@ -72,7 +72,7 @@ def order(members: Mapping[str, RollingMember], needed: int) -> tuple[list[str],
     return [name for name in members if name not in one_by_one], one_by_one
 
 
-def canary(members: Mapping[str, RollingMember]) -> tuple[list[str], list[str]]:
+def split_at_canary(members: Mapping[str, RollingMember]) -> tuple[list[str], list[str]]:
     """Return the hosts that go first, and the hosts that wait for them.
 
     The first group has one host that restarts (the canary), and all hosts that need no restart.
@@ -81,24 +81,24 @@ def canary(members: Mapping[str, RollingMember]) -> tuple[list[str], list[str]]:
     return [name for name in members if name not in restarting[1:]], restarting[1:]
 
 
-def batches(names: Sequence[str]) -> list[Sequence[str]]:
+def split_into_batches(names: Sequence[str]) -> list[Sequence[str]]:
     """Split the hosts that follow the canary into batches of a tenth of them."""
     size = max(1, -(-len(names) // BATCHES))
     return [names[start : start + size] for start in range(0, len(names), size)]
 
 
-def turns(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
+def plan_turns(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
     """Return all hosts in the groups that are changed together, in order.
 
     The canary's group comes first, and then the batches. Each host whose restart stops tasks comes last, in a group of
     its own.
     """
-    first, others = canary({name: item for name, item in members.items() if not item.ends_tasks})
+    first, others = split_at_canary({name: item for name, item in members.items() if not item.ends_tasks})
     alone = [[name] for name, item in members.items() if item.ends_tasks]
-    return [turn for turn in (first, *batches(others), *alone) if turn]
+    return [turn for turn in (first, *split_into_batches(others), *alone) if turn]
 
 
-def left_alone(obstacle: str) -> HostFailure:
+def make_unsafe_restart_failure(obstacle: str) -> HostFailure:
     """Return the failure of a host that is not restarted despite a new configuration, because it would do harm."""
     return HostFailure(
         cause="restart-unsafe",
@@ -107,7 +107,7 @@ def left_alone(obstacle: str) -> HostFailure:
     )
 
 
-def held_back(failed: str) -> HostFailure:
+def make_held_back_failure(failed: str) -> HostFailure:
     """Return the failure of a host that is not restarted, because the service did not come up on the host `failed`."""
     return HostFailure(
         cause="held-back",
@@ -117,7 +117,7 @@ def held_back(failed: str) -> HostFailure:
     )
 
 
-def tasks_spared(failed: str) -> HostFailure:
+def make_tasks_spared_failure(failed: str) -> HostFailure:
     """Return the failure of a host whose restart would stop tasks, and is skipped because the host `failed` has
     failed.
     """
@@ -128,7 +128,7 @@ def tasks_spared(failed: str) -> HostFailure:
     )
 
 
-def unsafe(host: str, members: Mapping[str, RollingMember], voters: int) -> HostFailure | None:
+def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], voters: int) -> HostFailure | None:
     """Return a failure if restarting this member now would cost the quorum, and otherwise None.
 
     With fewer than three `voters` any restart costs the quorum, so it is allowed.

@@ -29,13 +29,13 @@ from types import TracebackType
 from typing import BinaryIO, Self
 
 from mesosctl.engine import upload
-from mesosctl.engine.failure_causes import failure_of
+from mesosctl.engine.failure_causes import to_host_failure
 from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import Execute, HostProgram
 from mesosctl.engine.listener import SerialListener
-from mesosctl.engine.lock import ClusterLock, release_program
-from mesosctl.engine.lock_holder import Holder, LockedError, locked_out
-from mesosctl.engine.scripts import answer_to
+from mesosctl.engine.lock import ClusterLock, build_unlock_script
+from mesosctl.engine.lock_holder import Holder, LockedError, make_locked_refusal
+from mesosctl.engine.scripts import run_query
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.extras import Extra
@@ -182,7 +182,7 @@ class Run:
         try:
             work(host)
         except TransportError as error:
-            failure = failure_of(error, self.mask)
+            failure = to_host_failure(error, self.mask)
             self.report.hosts[host.name].failure = failure
             self._hang_up(host.name)
 
@@ -219,7 +219,7 @@ class Run:
 
         if lock_holders and self._lock:
             in_order = {host.name: lock_holders[host.name] for host in self.hosts if host.name in lock_holders}
-            raise locked_out(in_order, self._lock.on_host.control_machine)
+            raise make_locked_refusal(in_order, self._lock.on_host.control_machine)
 
     def _is_surveyed(self, host: Host) -> bool:
         """Return whether the survey has the host's facts, and also its lock if this run needs that."""
@@ -347,12 +347,12 @@ class Run:
             return nullcontext()
 
         self.connection(host)  # a host that cannot be reached gets no lock to release
-        return self._lock.during(host, unlock=unlock)
+        return self._lock.track_program(host, unlock=unlock)
 
     def _show_awaited_lock(self, host: Host, holder: str) -> None:
         if self._lock:
             with self._listener.turn:
-                self._lock.awaiting(host, holder)
+                self._lock.warn_of_waiting(host, holder)
 
     def _unlock_hosts(self, lock: ClusterLock) -> None:
         """Release the locks that no last program has released, such as those of hosts that have failed."""
@@ -376,7 +376,7 @@ class Run:
     def _unlock(self, host: Host, lock: ClusterLock) -> None:
         """Release one host's lock, or tell the operator that a program which is still working there will do so."""
         execute = partial(self.connection(host).run, timeout=UNLOCK_TIMEOUT)
-        answer = answer_to([release_program(lock.on_host.run)], host.name, execute, PrintedValues)
+        answer = run_query([build_unlock_script(lock.on_host.run)], host.name, execute, PrintedValues)
 
         if holder := answer.first("held_by"):
             work = Holder.parse(holder).work
@@ -466,7 +466,7 @@ class ApplyingRun(Run):
                 reader = program.run(partial(self._execute, host))  # sends the program, and waits for its last line
             finally:
                 # After a failure or Ctrl-C, the resources that got no result are reported as skipped.
-                results.extend(program.reader.skipped())
+                results.extend(program.reader.list_skipped())
 
         # The next program needs a fresh login, because this one may have changed what a login gets, such as its limits.
         has_changed = any(result.status is Status.CHANGED for result in reader.results.values())
@@ -479,7 +479,7 @@ class ApplyingRun(Run):
         if result.status is Status.PENDING:
             # A dry run leaves no mark on the host, so its later stages have to be told what would restart.
             earlier = self._pending_restarts.get(host.name, frozenset())
-            self._pending_restarts[host.name] = earlier.union(resource.notified(revert=mode.revert))
+            self._pending_restarts[host.name] = earlier.union(resource.list_notified(revert=mode.revert))
 
         is_service = isinstance(resource, Service | ServiceRemoved)
         if is_service and result.status in (Status.CHANGED, Status.FAILED):

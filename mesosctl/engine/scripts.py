@@ -13,7 +13,7 @@ import shlex
 from collections.abc import Callable, Mapping, Sequence
 from typing import TypeVar
 
-from mesosctl.engine.failure_causes import lost
+from mesosctl.engine.failure_causes import make_connection_lost_error
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.resources.program import assemble
 
@@ -22,18 +22,18 @@ TELL = """tell() { printf '%s %s %s\\n' "$n" "$1" "$2"; }\n"""
 Kind = TypeVar("Kind", bound=PrintedValues)
 
 
-def script(name: str, variables: Mapping[str, str]) -> str:
+def render_script(name: str, variables: Mapping[str, str]) -> str:
     """Return the script at the path `name` in the mesosctl package, preceded by assignments of its `variables`."""
     head = "".join(f"{key}={shlex.quote(value)}\n" for key, value in variables.items())
-    return head + _text(name)
+    return head + _read_script(name)
 
 
 @functools.cache
-def _text(name: str) -> str:
+def _read_script(name: str) -> str:
     return importlib.resources.files("mesosctl").joinpath(name).read_text()
 
 
-def answer_to(
+def run_query(
     steps: Sequence[str],
     host: str,
     execute: Callable[[str, Callable[[str], None]], object],
@@ -45,7 +45,7 @@ def answer_to(
     """
     nonce = secrets.token_hex(8)
     answer = answer_of(nonce)
-    execute(assemble([TELL, *steps], nonce=nonce, write=False), answer.line)
+    execute(assemble([TELL, *steps], nonce=nonce, write=False), answer.add_line)
     if not answer.complete:
-        raise lost(host)
+        raise make_connection_lost_error(host)
     return answer

@@ -17,7 +17,7 @@ _HEAD = re.compile(
     r'|Caused by: |Exception in thread "[^"]*" '
 )
 """Matches the prefix of a log line, before the message: the time, the level and the place in the code."""
-_LAST_WORDS = re.compile(
+_FATAL_LINE = re.compile(
     r"F\d{4} |[EF]\d{4} .*\] EXIT with status|.*error while loading shared libraries|\[scallop\] Error"
     r"|(Failed|Error|Could not|Cannot|Unable|Invalid|Unknown|Flag) .*[:'(]"
     r'|Caused by: |Exception in thread "|[\w.$]+(Exception|Error): '
@@ -25,18 +25,18 @@ _LAST_WORDS = re.compile(
 """Matches the lines that a program prints just before it exits, as opposed to errors after which it tries again."""
 
 
-def reason(lines: Sequence[str]) -> str:
+def find_reason_line(lines: Sequence[str]) -> str:
     """Return the log line that best explains a failure, unchanged, or "" if there are no lines.
 
     That is the last fatal line, or else the last line. Lines from ZooKeeper's client library are used only if there are
     no others, because it logs every attempt to connect.
     """
     without_zookeeper = [line for line in lines if ":ZOO_" not in line]
-    fatal_lines = [line for line in without_zookeeper if _LAST_WORDS.match(line.strip())]
+    fatal_lines = [line for line in without_zookeeper if _FATAL_LINE.match(line.strip())]
     return next((candidates[-1] for candidates in (fatal_lines, without_zookeeper, lines) if candidates), "")
 
 
-def message_of(line: str) -> str:
+def strip_log_prefix(line: str) -> str:
     """Return the message of a log line, without the time, the level and the place in the code."""
     text = line.strip()
     head = _HEAD.match(text)

@@ -76,10 +76,10 @@ class StageRun:
 
         def apply_to(host: Host) -> None:
             resources = self.resources[host.name]
-            with login_proof.around(self.run, host, self.name, resources if self.mode.write else ()):
+            with login_proof.guard_ssh_login(self.run, host, self.name, resources if self.mode.write else ()):
                 self.run.apply(host, self.name, resources, self.mode, unlock=self.is_last)
 
-        waves = login_proof.waves(self.run, hosts, self.resources) if self.mode.write else [hosts]
+        waves = login_proof.split_into_waves(self.run, hosts, self.resources) if self.mode.write else [hosts]
         for wave in waves:
             self.run.on_hosts(self.name, wave, apply_to)
 
@@ -90,15 +90,19 @@ class StageRun:
         # A host whose service must not restart now fails without being changed.
         for host in self.run.alive:
             if host.name in members and members[host.name].obstacle:
-                self.run.fail(host, self.name, rolling.left_alone(members.pop(host.name).obstacle))
+                self.run.fail(host, self.name, rolling.make_unsafe_restart_failure(members.pop(host.name).obstacle))
 
         failed_host = ""
-        for names in rolling.turns(members):
+        for names in rolling.plan_turns(members):
             batch = [host for host in self.run.alive if host.name in names]
             ends_tasks = members[names[0]].ends_tasks
 
             if failed_host:
-                failure = rolling.tasks_spared(failed_host) if ends_tasks else rolling.held_back(failed_host)
+                failure = (
+                    rolling.make_tasks_spared_failure(failed_host)
+                    if ends_tasks
+                    else rolling.make_held_back_failure(failed_host)
+                )
                 for host in batch:
                     self.run.fail(host, self.name, failure)
                 continue
@@ -126,7 +130,7 @@ class StageRun:
         hosts_by_name = {host.name: host for host in hosts if self.run.is_alive(host.name)}
 
         # The members that are not serving or need no restart go first, all together.
-        together, one_by_one = rolling.order(members, majority(member_count) if needs_quorum else 0)
+        together, one_by_one = rolling.plan_restart_order(members, majority(member_count) if needs_quorum else 0)
         together = [name for name in together if name in hosts_by_name]
         self._apply_at_once([hosts_by_name[name] for name in together])
         for name in together:
@@ -134,9 +138,9 @@ class StageRun:
         failed_host = self._find_failed_restart(together, members)
 
         for name in one_by_one:
-            failure = rolling.held_back(failed_host) if failed_host else None
+            failure = rolling.make_held_back_failure(failed_host) if failed_host else None
             if needs_quorum and not failure:
-                failure = rolling.unsafe(name, members, member_count)
+                failure = rolling.check_quorum_for_restart(name, members, member_count)
             if failure:
                 self.run.fail(hosts_by_name[name], self.name, failure)
                 continue
@@ -155,8 +159,8 @@ class StageRun:
 
         def ask(host: Host) -> None:
             self.run.stage_report(host, self.name)  # so that a failure is reported in this stage
-            resources = rolling.deciding(self.resources[host.name])
-            members[host.name] = rolling.member(self.run.dry_run(host, resources, only_restarts=True))
+            resources = rolling.select_restart_resources(self.resources[host.name])
+            members[host.name] = rolling.read_member_state(self.run.dry_run(host, resources, only_restarts=True))
 
         self.run.on_hosts(self.name, hosts, ask, shown=False)
         return {host.name: members[host.name] for host in hosts if host.name in members}
@@ -179,7 +183,7 @@ class StageRun:
                 answer = self.run.dry_run(host, [service], only_restarts=True)
             except TransportError:
                 continue
-            members[host.name] = rolling.RollingMember(rolling.member(answer).mode, restarts=False)
+            members[host.name] = rolling.RollingMember(rolling.read_member_state(answer).mode, restarts=False)
         return members
 
     def _find_failed_restart(self, names: Sequence[str], members: Mapping[str, rolling.RollingMember]) -> str:

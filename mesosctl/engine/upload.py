@@ -22,10 +22,10 @@ def send(resources: Sequence[Resource], facts: Facts | None, put: Put, show_step
 
     `show_step` is called with a text about the progress.
     """
-    for archive in missing(resources, facts):
+    for archive in find_missing_archives(resources, facts):
         show_step(archive.id)
         with archive.source.open("rb") as source:
-            put(source, path_of(archive))
+            put(source, get_upload_path(archive))
 
     for resource in resources:
         if isinstance(resource, Delivery):
@@ -34,7 +34,7 @@ def send(resources: Sequence[Resource], facts: Facts | None, put: Put, show_step
 
 def _deliver(delivery: Delivery, facts: Facts | None, put: Put, show_step: Callable[[str], None]) -> None:
     """Upload the files of a delivery that the host lacks, and show the progress."""
-    files = _unsent(delivery, facts)
+    files = _find_unsent_files(delivery, facts)
     total = sum(file.size for file in files)
     sent = last_shown = 0
 
@@ -49,22 +49,22 @@ def _deliver(delivery: Delivery, facts: Facts | None, put: Put, show_step: Calla
         sent += file.size
 
 
-def missing(resources: Sequence[Resource], facts: Facts | None) -> Iterator[Archive]:
+def find_missing_archives(resources: Sequence[Resource], facts: Facts | None) -> Iterator[Archive]:
     """Yield the archives that the host has neither received nor unpacked."""
     for resource in resources:
-        if isinstance(resource, Archive) and not (facts and _arrived(resource, facts)):
+        if isinstance(resource, Archive) and not (facts and _has_archive(resource, facts)):
             yield resource
 
 
-def _unsent(delivery: Delivery, facts: Facts | None) -> list[SentFile]:
+def _find_unsent_files(delivery: Delivery, facts: Facts | None) -> list[SentFile]:
     """Return the files of a delivery that the host does not have yet."""
     return [file for file in delivery.files if not facts or file.path.rpartition("/")[2] not in facts.uploads]
 
 
-def path_of(archive: Archive) -> str:
+def get_upload_path(archive: Archive) -> str:
     """Return the path on the host at which the resource expects its archive."""
     return f"{STATE_DIR}/upload/{archive.sha256}"
 
 
-def _arrived(archive: Archive, facts: Facts) -> bool:
+def _has_archive(archive: Archive, facts: Facts) -> bool:
     return archive.sha256 in facts.uploads or (archive.path, archive.sha256) in facts.releases

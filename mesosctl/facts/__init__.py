@@ -199,7 +199,7 @@ class Facts:
         return self.pythons[0][1] if self.pythons else ""
 
 
-def assumed(family: str) -> Facts:
+def make_typical_facts(family: str) -> Facts:
     """Return the facts of a typical host of a family (`debian` or `redhat`), to render files without a real host."""
     if family == "redhat":
         return Facts(

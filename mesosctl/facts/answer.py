@@ -16,7 +16,7 @@ class PrintedValues:
         self.complete = False
         """Whether the program ran to its end."""
 
-    def line(self, line: str) -> None:
+    def add_line(self, line: str) -> None:
         """Record one line of the program's output. A line without the nonce comes from the login, and is ignored."""
         if not line.startswith(self._prefix):
             return

@@ -48,7 +48,7 @@ class NotGathered:
 _MISSING = {name: NotGathered(name) for extra in Extra for name in extra.value}
 
 
-def without(facts: Facts, *extras: Extra) -> Facts:
+def mark_not_gathered(facts: Facts, *extras: Extra) -> Facts:
     """Return a copy of `facts` in which the fields of these groups hold `NotGathered`."""
     missing: dict[str, Any] = {name: _MISSING[name] for extra in extras for name in extra.value}
     return replace(facts, **missing)

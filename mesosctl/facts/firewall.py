@@ -90,8 +90,8 @@ class FirewallFacts:
 
 def read(answer: PrintedValues) -> FirewallFacts:
     """Parse the output of `facts/firewall.sh`."""
-    zones, rich_rules = _firewalld(answer.all("firewalld"))
-    ufw_rules = dict(_ufw(answer.all("ufw_rule")))
+    zones, rich_rules = _parse_firewalld_zones(answer.all("firewalld"))
+    ufw_rules = dict(_parse_ufw_rules(answer.all("ufw_rule")))
     records = (line.split() for line in answer.all("firewall_added"))
 
     return FirewallFacts(
@@ -108,7 +108,7 @@ def read(answer: PrintedValues) -> FirewallFacts:
     )
 
 
-def _firewalld(lines: list[str]) -> tuple[tuple[Zone, ...], list[FirewallRule]]:
+def _parse_firewalld_zones(lines: list[str]) -> tuple[tuple[Zone, ...], list[FirewallRule]]:
     """Return the zones of the running firewalld, and the rules in both of its configurations.
 
     `lines` is the output of `firewall-cmd --list-all-zones` for the runtime configuration, followed by the line
@@ -141,7 +141,7 @@ def _firewalld(lines: list[str]) -> tuple[tuple[Zone, ...], list[FirewallRule]]:
     return zones, rules
 
 
-def _ufw(lines: list[str]) -> Iterator[tuple[FirewallRule, str]]:
+def _parse_ufw_rules(lines: list[str]) -> Iterator[tuple[FirewallRule, str]]:
     """Yield each incoming TCP rule in ufw's files, with its action.
 
     The lines have the form `ACTION PROTOCOL PORT DESTINATION SOURCE_PORT SOURCE DIRECTION`.

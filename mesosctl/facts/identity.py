@@ -10,7 +10,7 @@ import re
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model.origins import ZooKeeperIds
-from mesosctl.model.vault import Authority, authorities
+from mesosctl.model.vault import Authority, parse_authorities
 from mesosctl.support.frozen import frozen
 
 
@@ -57,19 +57,19 @@ def read(answer: PrintedValues) -> IdentityFacts:
         name=answer.first("cluster_name"),
         servers=tuple(answer.first("cluster_servers").split()),
         addresses=tuple(answer.first("cluster_addresses").split()),
-        zookeeper=_zookeeper_ids(answer),
+        zookeeper=_parse_zookeeper_ids(answer),
         edition=int(edition) if edition.isdecimal() else 1,
     )
 
     return IdentityFacts(
         record=record if record.name else None,
-        followed=tuple(address for text in answer.all("mesos_follows") for address in addresses_in(text)),
+        followed=tuple(address for text in answer.all("mesos_follows") for address in parse_server_addresses(text)),
         agents=tuple(answer.first("cluster_agents").split()),
-        authorities=authorities(answer.first("authorities")),
+        authorities=parse_authorities(answer.first("authorities")),
     )
 
 
-def _zookeeper_ids(answer: PrintedValues) -> ZooKeeperIds:
+def _parse_zookeeper_ids(answer: PrintedValues) -> ZooKeeperIds:
     servers = re.findall(r"(\d+)=(\S+)", answer.first("cluster_zookeeper_ids"))
     return ZooKeeperIds(
         servers=tuple((int(number), address) for number, address in servers),
@@ -77,7 +77,7 @@ def _zookeeper_ids(answer: PrintedValues) -> ZooKeeperIds:
     )
 
 
-def addresses_in(text: str) -> list[str]:
+def parse_server_addresses(text: str) -> list[str]:
     """Return the hosts in a list such as `HOST:PORT,HOST:PORT`, which may be part of a `zk://` URL."""
     servers = text.strip().removeprefix("zk://").rpartition("@")[2].partition("/")[0]
     return [re.sub(r":\d+$", "", server).strip("[]") for server in servers.split(",") if server]

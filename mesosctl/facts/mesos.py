@@ -166,16 +166,16 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 def read(answer: PrintedValues) -> MesosFacts:
     """Parse the output of `facts/mesos.sh`."""
-    records = _installed(answer)
-    config_folders = _above(records, r"/mesos-(?:master|agent)-env\.sh")
+    records = _list_installed_services(answer)
+    config_folders = _find_parent_folders(records, r"/mesos-(?:master|agent)-env\.sh")
     service_names = (re.sub(r".*/|\.service$", "", record) for record in records)
 
     return MesosFacts(
-        master=_configured(answer, "mesos-master"),
-        agent=_configured(answer, "mesos-agent"),
-        marathon=_configured(answer, "marathon"),
+        master=_parse_configuration(answer, "mesos-master"),
+        agent=_parse_configuration(answer, "mesos-agent"),
+        marathon=_parse_configuration(answer, "marathon"),
         logins=LoginFacts(**dict.fromkeys(answer.all("mesos_login"), True)),
-        users=_users(answer),
+        users=_parse_user_list(answer),
         secret_keys=merge_keys(filter(KEY.fullmatch, answer.all("mesos_secret_key"))),
         data=frozenset(answer.all("mesos_data")),
         masters=tuple(line.strip() for line in answer.all("mesos_address")),
@@ -196,12 +196,12 @@ def read(answer: PrintedValues) -> MesosFacts:
             "/usr" if folder == "/etc/mesos" else folder.removesuffix("/etc/mesos") for folder in config_folders
         ),
         strangers=dict(answer.pairs("mesos_stranger")),
-        homes=_above(records, r"/bin/start-marathon"),
+        homes=_find_parent_folders(records, r"/bin/start-marathon"),
         packages=tuple(answer.all("package")),
     )
 
 
-def _installed(answer: PrintedValues) -> list[str]:
+def _list_installed_services(answer: PrintedValues) -> list[str]:
     """Return the services, unit files and start scripts that mesosctl has installed, whatever the host's roles are now.
 
     They come from the manifest, the list that each host keeps of what mesosctl has done there.
@@ -212,12 +212,12 @@ def _installed(answer: PrintedValues) -> list[str]:
     return [record for record in (*answer.all("enabled"), *answer.all("started"), *files) if component.search(record)]
 
 
-def _above(paths: list[str], suffix_pattern: str) -> tuple[str, ...]:
+def _find_parent_folders(paths: list[str], suffix_pattern: str) -> tuple[str, ...]:
     """Return the part before `suffix_pattern` of each path that ends with it, without duplicates."""
     return tuple(dict.fromkeys(match[1] for path in paths if (match := re.fullmatch(f"(/.*){suffix_pattern}", path))))
 
 
-def _users(answer: PrintedValues) -> Users:
+def _parse_user_list(answer: PrintedValues) -> Users:
     try:
         return parse_users(answer.first("mesos_users"))
     except ValueError:
@@ -225,7 +225,7 @@ def _users(answer: PrintedValues) -> Users:
         return ()
 
 
-def _configured(answer: PrintedValues, program: str) -> Configured | None:
+def _parse_configuration(answer: PrintedValues, program: str) -> Configured | None:
     """Return the current configuration of `mesos-master`, `mesos-agent` or `marathon`, or None if the host has none."""
     runtimes = dict(answer.pairs("mesos_program"))
     if program not in runtimes:
@@ -239,7 +239,7 @@ def _configured(answer: PrintedValues, program: str) -> Configured | None:
     return Configured(
         runtime=checkpoint_runtime or runtimes[program],
         started=program in answer.all("mesos_started"),
-        flags=_marathon_flags(answer) if program == "marathon" else _flags(answer, program),
+        flags=_parse_marathon_flags(answer) if program == "marathon" else _parse_mesos_flags(answer, program),
         zookeeper=tuple(servers.split(",")) if servers else (),
         zk_path=slash + path,
         login=login,
@@ -248,7 +248,7 @@ def _configured(answer: PrintedValues, program: str) -> Configured | None:
     )
 
 
-def _flags(answer: PrintedValues, program: str) -> dict[str, str]:
+def _parse_mesos_flags(answer: PrintedValues, program: str) -> dict[str, str]:
     """Return the flags that a master or an agent gets from environment variables.
 
     `MESOS_WORK_DIR` becomes `work_dir`, as it does in Mesos. The variables of libprocess keep their names.
@@ -260,7 +260,7 @@ def _flags(answer: PrintedValues, program: str) -> dict[str, str]:
     }
 
 
-def _marathon_flags(answer: PrintedValues) -> dict[str, str]:
+def _parse_marathon_flags(answer: PrintedValues) -> dict[str, str]:
     """Return the flags in Marathon's start script, in which each line has a flag and its shell-quoted value."""
     lines = (line.removesuffix('"$@"').rstrip("\\ ") for line in answer.all("marathon_flag"))
     return {words[0]: "".join(words[1:]) for line in lines if (words := shlex.split(line))}

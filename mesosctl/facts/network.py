@@ -111,7 +111,7 @@ class NetworkFacts:
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/network.sh` reads."""
     has_docker_bridge = host.has(Role.AGENT) and cluster.docker.source != "none"
-    own_name = _names((host,))
+    own_name = _list_resolvable_names((host,))
     other_names = _names_of_all(cluster) if host.is_server else _names_of_servers(cluster)
     return {
         "own_address": "" if host.place or is_loopback(host.entry) else host.entry,
@@ -128,15 +128,15 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 @once_per_cluster
 def _names_of_all(cluster: Cluster) -> tuple[str, ...]:
-    return _names(cluster.hosts)
+    return _list_resolvable_names(cluster.hosts)
 
 
 @once_per_cluster
 def _names_of_servers(cluster: Cluster) -> tuple[str, ...]:
-    return _names(host for host in cluster.hosts if host.is_server)
+    return _list_resolvable_names(host for host in cluster.hosts if host.is_server)
 
 
-def _names(hosts: Iterable[Host]) -> tuple[str, ...]:
+def _list_resolvable_names(hosts: Iterable[Host]) -> tuple[str, ...]:
     """Return the entries of these hosts that a name server may know.
 
     Addresses are left out. So are aliases that are known not to resolve, because looking them up would only be slow.
@@ -154,25 +154,25 @@ def read(answer: PrintedValues) -> NetworkFacts:
 
     return NetworkFacts(
         machine=answer.first("machine"),
-        interfaces=tuple(map(_interface, answer.all("address"))),
+        interfaces=tuple(map(_parse_interface, answer.all("address"))),
         login_address=answer.first("login_address"),
-        lookups=_lookups(answer.first("looked_up").split(), answer.first("answers").split()),
-        routes=tuple(_routes(answer.all("route"))),
-        peers=tuple(dict.fromkeys(filter(None, map(ipv4, [*answer.all("peer"), *connected])))),
+        lookups=_parse_lookups(answer.first("looked_up").split(), answer.first("answers").split()),
+        routes=tuple(_parse_routes(answer.all("route"))),
+        peers=tuple(dict.fromkeys(filter(None, map(parse_ipv4, [*answer.all("peer"), *connected])))),
         daemon_json=base64.b64decode(settings[0]).decode(errors="replace") if settings else None,
         bridge_flags=bool(answer.first("bridge_flags")),
-        name_servers=tuple(map(_name_server, answer.all("name_server"))),
+        name_servers=tuple(map(_parse_name_server, answer.all("name_server"))),
     )
 
 
-def _interface(line: str) -> Interface:
+def _parse_interface(line: str) -> Interface:
     """Parse a line of the form `ADDRESS[/LENGTH] [DEVICE]`."""
     network, _, device = line.strip().partition(" ")
     ip, _, length = network.partition("/")
     return Interface(device, ip, int(length) if length else ip_address(ip).max_prefixlen)
 
 
-def _lookups(names: list[str], words: list[str]) -> dict[str, tuple[str, ...]]:
+def _parse_lookups(names: list[str], words: list[str]) -> dict[str, tuple[str, ...]]:
     """Return the addresses of each name, from the words that `getent ahosts` printed.
 
     If getent ran out of time, the last names are missing.
@@ -190,7 +190,7 @@ def _lookups(names: list[str], words: list[str]) -> dict[str, tuple[str, ...]]:
     return dict(zip(names, answers, strict=False))
 
 
-def _name_server(line: str) -> LocalNameServer:
+def _parse_name_server(line: str) -> LocalNameServer:
     """Parse a socket as `ss` prints it: the local address and port, and then `users:(("name",pid=1,fd=3))`."""
     local, _, users = line.partition(" ")
     process = re.search(r'"([^"]*)",pid=(\d+)', users)
@@ -198,7 +198,7 @@ def _name_server(line: str) -> LocalNameServer:
     return LocalNameServer(local.rpartition(":")[0].strip("[]"), program)
 
 
-def ipv4(text: str) -> IPv4Address | None:
+def parse_ipv4(text: str) -> IPv4Address | None:
     """Return the IPv4 address in a text, or None. It accepts `[::ffff:10.0.0.1]`, as `ss` prints for dual-stack
     sockets.
     """
@@ -208,7 +208,7 @@ def ipv4(text: str) -> IPv4Address | None:
         return None
 
 
-def _routes(lines: list[str]) -> Iterator[IpRoute]:
+def _parse_routes(lines: list[str]) -> Iterator[IpRoute]:
     """Parse lines `DEVICE DESTINATION MASK FLAGS` from /proc/net/route, whose addresses are little-endian
     hexadecimal.
     """

@@ -33,15 +33,15 @@ class RecordFacts:
 def read(answer: PrintedValues) -> RecordFacts:
     """Parse the output of `facts/record.sh`."""
 
-    def text(key: str) -> str:
+    def get_file_text(key: str) -> str:
         """Return the content of the files that the script printed under a key, with `|` for each line end."""
         return "".join(answer.all(key)).replace("|", "\n")
 
-    service_pems = tuple(filter(None, map(text, ("pem_exporter", "pem_zookeeper", "pem_mesos"))))
+    service_pems = tuple(filter(None, map(get_file_text, ("pem_exporter", "pem_zookeeper", "pem_mesos"))))
     return RecordFacts(
         copy=parse_record(answer.first("record")),
-        passwords=text("passwords").strip(),
-        seeds=text("seeds"),
-        held=Held(own=service_pems, ingress=text("pem_ingress"), keystore=answer.first("keystore")),
-        lost_hosts=tuple(re.findall(r"route replace blackhole (\S+)", text("lost_hosts"))),
+        passwords=get_file_text("passwords").strip(),
+        seeds=get_file_text("seeds"),
+        held=Held(own=service_pems, ingress=get_file_text("pem_ingress"), keystore=answer.first("keystore")),
+        lost_hosts=tuple(re.findall(r"route replace blackhole (\S+)", get_file_text("lost_hosts"))),
     )

@@ -37,21 +37,25 @@ class RootLogin:
     groups.
     """
 
-    def obstacle(self, client: str, *, has_forced_command: bool) -> str:
+    def find_obstacle(self, client: str, *, has_forced_command: bool) -> str:
         """Return the setting that refuses the nodes' key from the address `client`, or "" if none does."""
-        return self._against_root(has_forced_command) or self._in_lists(client) or self._against_key()
+        return (
+            self._check_permit_root_login(has_forced_command)
+            or self._check_access_lists(client)
+            or self._check_key_settings()
+        )
 
-    def _against_root(self, has_forced_command: bool) -> str:
+    def _check_permit_root_login(self, has_forced_command: bool) -> str:
         permit = " ".join(self._values("permitrootlogin"))
         is_refused = permit == "no" or (permit == "forced-commands-only" and not has_forced_command)
         return f"PermitRootLogin {permit}" if is_refused else ""
 
-    def _in_lists(self, client: str) -> str:
+    def _check_access_lists(self, client: str) -> str:
         """Return why AllowUsers, DenyUsers, AllowGroups or DenyGroups refuses root, or "" if none does."""
-        if any(_names_root(pattern, client, if_unknown=False) for pattern in self._values("denyusers")):
+        if any(_matches_root(pattern, client, if_unknown=False) for pattern in self._values("denyusers")):
             return "DenyUsers has root"
         users = self._values("allowusers")
-        if users and not any(_names_root(pattern, client, if_unknown=True) for pattern in users):
+        if users and not any(_matches_root(pattern, client, if_unknown=True) for pattern in users):
             return "AllowUsers lacks root"
 
         if self._has_group_of_root("denygroups"):
@@ -60,7 +64,7 @@ class RootLogin:
             return "AllowGroups lacks root's groups"
         return ""
 
-    def _against_key(self) -> str:
+    def _check_key_settings(self) -> str:
         """Return the setting that prevents a login with only an Ed25519 key, or "" if none does."""
         if self._values("pubkeyauthentication") == ("no",):
             return "PubkeyAuthentication no"
@@ -84,7 +88,7 @@ class RootLogin:
         return self.settings.get(keyword, ())
 
 
-def read(lines: Iterable[str]) -> RootLogin:
+def parse_sshd_settings(lines: Iterable[str]) -> RootLogin:
     """Parse the output of `QUESTION`. sshd prints a separate line for each entry of a list."""
     settings: dict[str, tuple[str, ...]] = {}
     for line in lines:
@@ -93,7 +97,7 @@ def read(lines: Iterable[str]) -> RootLogin:
     return RootLogin(settings)
 
 
-def _names_root(pattern: str, client: str, *, if_unknown: bool) -> bool:
+def _matches_root(pattern: str, client: str, *, if_unknown: bool) -> bool:
     """Return whether a pattern `USER` or `USER@SOURCES` matches root when it connects from `client`.
 
     If `client` is a name and not an address, it cannot be compared with the sources, and the result is `if_unknown`.

@@ -127,13 +127,13 @@ class ZooKeeperFacts:
         does not start in that case.
         """
         configured_dir = self.settings.get("dataLogDir", self.data_dir).rstrip("/")
-        logs_were_left_behind = self.directory(self.data_dir).logs and not self.directory(configured_dir).logs
+        logs_were_left_behind = self.get_directory(self.data_dir).logs and not self.get_directory(configured_dir).logs
         return self.data_dir if logs_were_left_behind else configured_dir
 
     @property
     def lacks_snapshot(self) -> bool:
         """Whether the server has a transaction log, but no snapshot to apply it to."""
-        return self.data_dir in self.without_snapshot and self.directory(self.log_dir).logs
+        return self.data_dir in self.without_snapshot and self.get_directory(self.log_dir).logs
 
     @property
     def serves(self) -> bool:
@@ -153,7 +153,7 @@ class ZooKeeperFacts:
                 peers[int(number)] = Peer(match[1].strip(), int(match[2] or 2888), int(match[3] or 3888))
         return peers
 
-    def directory(self, path: str) -> DataDirectory:
+    def get_directory(self, path: str) -> DataDirectory:
         """Return the facts of a data directory. An unknown path gives an empty one."""
         return self.directories.get(path, DataDirectory(path=path))
 
@@ -187,18 +187,19 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
         mode=mode or ("silent" if config else ""),
         version=version,
         directories={
-            path: _directory(path, text, unread.get(path, "")) for path, text in answer.pairs("zookeeper_directory")
+            path: _parse_directory(path, text, unread.get(path, ""))
+            for path, text in answer.pairs("zookeeper_directory")
         },
         moved={(path, text.split(" ")[0]): text.partition(" ")[2] for path, text in answer.pairs("zookeeper_moved")},
         size_mb=int(answer.first("zookeeper_size") or 0),
-        processes=tuple(_process(text) for text in answer.all("zookeeper_process")),
+        processes=tuple(_parse_process(text) for text in answer.all("zookeeper_process")),
         without_snapshot=frozenset(answer.all("zookeeper_no_snapshot")),
         acl_ids=frozenset(answer.all("zookeeper_acl_id")),
         foreign_scripts=frozenset(answer.all("zookeeper_foreign_script")),
     )
 
 
-def _directory(path: str, text: str, unread: str) -> DataDirectory:
+def _parse_directory(path: str, text: str, unread: str) -> DataDirectory:
     snapshots, logs, commits, identity, owner, mount, free, myid = [*text.split(" "), ""][:8]
     return DataDirectory(
         path=path,
@@ -214,5 +215,5 @@ def _directory(path: str, text: str, unread: str) -> DataDirectory:
     )
 
 
-def _process(text: str) -> ZooKeeperProcess:
+def _parse_process(text: str) -> ZooKeeperProcess:
     return ZooKeeperProcess(*("" if word == "-" else word for word in text.strip().split(" ", 4)))

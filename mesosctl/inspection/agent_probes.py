@@ -65,7 +65,7 @@ class ProbeRoute(Protocol):
         """Return a socket that is connected to a master or an agent."""
         ...
 
-    def knock(self, source: Host, targets: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], str]:
+    def try_connections(self, source: Host, targets: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], str]:
         """Connect from the host `source` to each address and port. Returns the targets that failed, with the reason."""
 
 
@@ -91,14 +91,14 @@ def probe_over(
     if not agents:
         return []
 
-    login = endpoints.login(cluster, Role.MASTER)
+    login = endpoints.find_login(cluster, Role.MASTER)
 
     def connect(url: str) -> HttpServer:
         # For a master's URL, this is the same as `login`.
-        server_login = endpoints.agent_login(cluster, url)
-        return HttpServer(url, login=server_login, authorities=endpoints.authorities(cluster), dial=route.dial)
+        server_login = endpoints.find_agent_login(cluster, url)
+        return HttpServer(url, login=server_login, authorities=endpoints.get_ca_certificates(cluster), dial=route.dial)
 
-    urls = [endpoints.url(cluster, host, Role.MASTER) for host in masters]
+    urls = [endpoints.build_service_url(cluster, host, Role.MASTER) for host in masters]
     info = {"name": NAME, "user": cluster.hardening.task_user or cluster.marathon.flags.get("mesos_user", "root")}
 
     pool = ThreadPoolExecutor(_THREADS)
@@ -106,11 +106,11 @@ def probe_over(
         endpoints.require_vault(cluster)
         with TransientFramework(connect, urls, info | ({"principal": login.user} if login else {})) as framework:
             registered = Master(connect, [framework.leader]).agents()
-            tasks = [_task(cluster, host, registered) for host in agents]
+            tasks = [_prepare_task(cluster, host, registered) for host in agents]
             launch(framework, {task.agent_id: task for task in tasks}, pool)
-            results = list(pool.map(lambda task: _read_log(cluster, task, connect), tasks))
+            results = list(pool.map(lambda task: _check_task_log(cluster, task, connect), tasks))
             listening = [task for task, result in zip(tasks, results, strict=True) if result is None]
-            blocked = _knock(route, marathons, listening, pool)
+            blocked = _find_blocked_ports(route, marathons, listening, pool)
     except MesosctlError as error:
         return [AgentProbe(host.name, ProbeVerdict.NOT_PROBED, error.what) for host in agents]
     finally:
@@ -122,9 +122,11 @@ def probe_over(
     ]
 
 
-def _task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTask:
+def _prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTask:
     """Return the probe task for a host. It is marked as skipped if the host's agent cannot run it."""
-    matching = (listed for listed in registered if host.name == listed.hostname or _address(listed) == host.address)
+    matching = (
+        listed for listed in registered if host.name == listed.hostname or _get_agent_address(listed) == host.address
+    )
     # An agent that got a new id is listed twice for a while, so prefer the connected entry.
     agent = max(matching, key=lambda listed: listed.connected, default=None)
 
@@ -140,11 +142,11 @@ def _task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTas
     return task
 
 
-def _address(agent: Agent) -> str:
+def _get_agent_address(agent: Agent) -> str:
     return agent.endpoint.rpartition(":")[0].strip("[]")
 
 
-def _read_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpServer]) -> AgentProbe | None:
+def _check_task_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpServer]) -> AgentProbe | None:
     """Wait until the task's stdout shows whether it listens on its port.
 
     Returns None if it does, so that its port can be tested next. Otherwise returns the agent's final result: the task
@@ -157,7 +159,7 @@ def _read_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpSe
 
     instance = Instance(task=task.id, state="TASK_RUNNING", host=name, ports=(task.port,), agent=task.agent_id)
     deadline = time.monotonic() + LOG_SECONDS
-    with closing(connect(endpoints.url(cluster, task.host, Role.AGENT))) as server:
+    with closing(connect(endpoints.build_service_url(cluster, task.host, Role.AGENT))) as server:
         tail = Tail(server, instance, "stdout")
         try:
             while time.monotonic() < deadline:
@@ -172,7 +174,7 @@ def _read_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpSe
     return AgentProbe(name, ProbeVerdict.LOG, f"the task's output was not in its stdout after {LOG_SECONDS:g} s")
 
 
-def _knock(
+def _find_blocked_ports(
     route: ProbeRoute, sources: Sequence[Host], tasks: Sequence[ProbeTask], pool: Executor
 ) -> dict[str, AgentProbe]:
     """Connect from each of `sources` to each task, and return a failure for each agent that some cannot reach.
@@ -180,7 +182,7 @@ def _knock(
     A source that cannot be logged in to is ignored. Raises MesosctlError if that is true of all sources.
     """
     targets = [(task.host.address, task.port) for task in tasks]
-    attempts = {source.name: pool.submit(route.knock, source, targets) for source in sources if targets}
+    attempts = {source.name: pool.submit(route.try_connections, source, targets) for source in sources if targets}
     # If all attempts raised an error, keep them, so that `result()` raises it.
     answered = {name: attempt for name, attempt in attempts.items() if not attempt.exception()} or attempts
     failures = {name: attempt.result() for name, attempt in answered.items()}

@@ -22,7 +22,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Report
 from mesosctl.tasks.monitoring import alertmanager, configuration
 
-PATIENCE = 120
+DELIVERY_TIMEOUT = 120
 """Seconds to wait for a delivery.
 
 An Alertmanager waits 15 seconds for each peer that is ahead of it in line, and gives up on a receiver after 30 more.
@@ -56,9 +56,9 @@ class AlertTest:
         return not self.report.failures and all(delivery.delivered for delivery in self.deliveries)
 
 
-def senders(cluster: Cluster, selected: tuple[Host, ...]) -> list[Host]:
+def select_senders(cluster: Cluster, selected: tuple[Host, ...]) -> list[Host]:
     """Return the selected hosts that run Alertmanager. Raises UsageError if there are none."""
-    if not cluster.with_role(Role.MONITORING) or not alertmanager.receivers(cluster):
+    if not cluster.with_role(Role.MONITORING) or not alertmanager.count_receivers(cluster):
         raise UsageError(
             "the cluster sends no alerts",
             fix="give a host the role monitoring, set monitoring.alerts.webhooks or .mail, and run mesosctl bootstrap",
@@ -75,60 +75,68 @@ def send_test(run: Run, hosts: list[Host]) -> list[AlertDelivery]:
     """
     results: dict[str, list[AlertDelivery]] = {}
 
-    def work(host: Host) -> None:
+    def test_host(host: Host) -> None:
         results[host.name] = [
             AlertDelivery(host.name, alertmanager.INTEGRATIONS[integration], not error, run.mask(error))
-            for integration, error in _errors(run, host).items()
+            for integration, error in _test_delivery(run, host).items()
         ]
 
-    run.on_hosts("alert test", hosts, work)
+    run.on_hosts("alert test", hosts, test_host)
     return [delivery for host in hosts for delivery in results.get(host.name, ())]
 
 
-def _errors(run: Run, host: Host) -> dict[str, str]:
+def _test_delivery(run: Run, host: Host) -> dict[str, str]:
     """Post a test alert to one host's Alertmanager, and wait for its counters to show the result.
 
     Returns an error message for each integration, which is "" if the alert was delivered.
     """
-    cluster, receivers, started = run.cluster, alertmanager.receivers(run.cluster), time.monotonic()
+    cluster, receivers, started = run.cluster, alertmanager.count_receivers(run.cluster), time.monotonic()
 
-    def output(command: str) -> list[str]:
+    def run_command(command: str) -> list[str]:
         script = f'{command} | sed "s/^/$n line /"\n'
         return list(ask_one(run, host, script, PrintedValues, timeout=run.options.host_timeout).all("line"))
 
-    def counters() -> Counters:
-        return read_counters(output(f"{alertmanager.ask(cluster, '/metrics')} | grep '^alertmanager_notif.*_total'"))
+    def fetch_counters() -> Counters:
+        return read_counters(
+            run_command(f"{alertmanager.build_request(cluster, '/metrics')} | grep '^alertmanager_notif.*_total'")
+        )
 
     # The test alert bypasses Prometheus, but real alerts come from there. So first check that it is running and set up
     # to send them.
-    ask_prometheus = configuration.ask_prometheus(cluster, "/api/v1/status/config")
-    if not output(f"{ask_prometheus} | grep -oF {configuration.ALERTS_PASSWORD}"):
+    ask_prometheus = configuration.build_prometheus_request(cluster, "/api/v1/status/config")
+    if not run_command(f"{ask_prometheus} | grep -oF {configuration.ALERTS_PASSWORD}"):
         fix = "run mesosctl bootstrap and mesosctl start-cluster"
         return dict.fromkeys(receivers, f"{configuration.SERVICE} is not running, or lacks the receivers; {fix}")
 
-    before = counters()
-    posted = output(alertmanager.ask(cluster, "/api/v2/alerts", _alert(cluster, host))) if before else []
+    before = fetch_counters()
+    posted = (
+        run_command(alertmanager.build_request(cluster, "/api/v2/alerts", _build_test_alert(cluster, host)))
+        if before
+        else []
+    )
     if not posted or " 200 " not in posted[0]:
         return dict.fromkeys(receivers, f"{alertmanager.SERVICE} does not answer; mesosctl bootstrap starts it")
 
     verdicts: dict[str, bool | None] = dict.fromkeys(receivers)
-    while None in verdicts.values() and time.monotonic() - started < PATIENCE and not run.report.interrupted:
+    while None in verdicts.values() and time.monotonic() - started < DELIVERY_TIMEOUT and not run.report.interrupted:
         time.sleep(1)
-        change = counters() - before
-        verdicts |= {name: verdict(change, name, receivers[name]) for name in receivers if verdicts[name] is None}
+        change = fetch_counters() - before
+        verdicts |= {
+            name: judge_delivery(change, name, receivers[name]) for name in receivers if verdicts[name] is None
+        }
 
-    log = output(alertmanager.recent_errors(round(time.monotonic() - started) + 5))
-    return {name: _error(name, delivered, log) for name, delivered in verdicts.items()}
+    log = run_command(alertmanager.build_error_query(round(time.monotonic() - started) + 5))
+    return {name: _explain_result(name, delivered, log) for name, delivered in verdicts.items()}
 
 
-def _error(integration: str, delivered: bool | None, log: list[str]) -> str:
+def _explain_result(integration: str, delivered: bool | None, log: list[str]) -> str:
     """Return why an alert was not delivered, or "" if it was. `delivered` is the result of `judge_delivery`."""
     if delivered:
         return ""
-    if reason := alertmanager.reason(integration, log):
+    if reason := alertmanager.find_failure_reason(integration, log):
         return reason
     if delivered is None:
-        return f"not sent within {PATIENCE} s; is it silenced, or does `mesosctl plan` show changes?"
+        return f"not sent within {DELIVERY_TIMEOUT} s; is it silenced, or does `mesosctl plan` show changes?"
     return "no answer"
 
 
@@ -140,7 +148,7 @@ def read_counters(lines: list[str]) -> Counters:
     return counters
 
 
-def verdict(change: Counters, integration: str, receivers: int) -> bool | None:
+def judge_delivery(change: Counters, integration: str, receivers: int) -> bool | None:
     """Return whether all `receivers` of an integration have accepted the alert, or None if that is not known yet.
 
     `change` is how much the counters have grown since the alert was posted. They also count other alerts, so success
@@ -152,7 +160,7 @@ def verdict(change: Counters, integration: str, receivers: int) -> bool | None:
     return True if accepted >= max(receivers, change[integration, "notifications"]) else None
 
 
-def _alert(cluster: Cluster, host: Host) -> str:
+def _build_test_alert(cluster: Cluster, host: Host) -> str:
     """Return the test alert as JSON. Its random label `test` keeps Alertmanager from dropping it as a repetition."""
     labels = {"alertname": alertmanager.TEST_ALERT, "cluster": cluster.name, "host": host.name, "severity": "none"}
     summary = f"This is a test from {host.name}, sent by mesosctl alert test. Nothing is wrong."

@@ -16,7 +16,7 @@ from mesosctl.model import Cluster, DeclaredCluster, Host
 from mesosctl.model.record import Record, read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.support.addresses import is_address
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks import identity
 from mesosctl.tasks.record import cache, folder
 from mesosctl.tasks.safety_checks import identity as identity_checks
@@ -42,44 +42,44 @@ def catch_up(declared: DeclaredCluster) -> Record | None:
     later.
     """
     cluster = resolve_cluster(declared)
-    facts = _ask(cluster, identity.servers(cluster))
+    facts = _gather_facts(cluster, identity.servers(cluster))
     if not facts:
         return None
 
     cluster = resolve_cluster(cache.adopt_recorded_name(cluster, facts) or cluster, facts, refresh_only=True)
-    if identity_checks.refusals(cluster, facts):
+    if identity_checks.find_refusals(cluster, facts):
         return None
     cache.refresh(cluster, facts)
     return cluster.record
 
 
-def leave_namesake(declared: DeclaredCluster) -> str:
+def separate_state_folder(declared: DeclaredCluster) -> str:
     """Give the cluster its own state folder, if it has been using that of another cluster with the same name.
 
     Returns a note for the operator, and the caller must then read the inventory again. Returns "" if nothing had to
     change.
     """
     cluster = resolve_cluster(declared)
-    facts = _ask(cluster, cluster.hosts) if folder.is_in_doubt(cluster) else {}
+    facts = _gather_facts(cluster, cluster.hosts) if folder.is_in_doubt(cluster) else {}
     if not folder.must_move(cluster, facts):
         return ""
 
-    others = some(sorted(folder.other_servers(cluster, facts)), "servers")
+    others = list_some(sorted(folder.find_foreign_servers(cluster, facts)), "servers")
     note = (
         f"this machine knows another cluster named {cluster.name} ({others}), so this one keeps its passwords and "
-        f"keys in {folder.move(cluster, facts)}"
+        f"keys in {folder.move_to_own_folder(cluster, facts)}"
     )
     if any(host.enabled for host in facts.values()) or folder.is_rebuilt(cluster, facts):
         return note
     return f"{note}. They will be new, unless you first run: mesosctl state import FILE"
 
 
-def _ask(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[str, Facts]:
+def _gather_facts(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[str, Facts]:
     """Return the facts of those hosts whose SSH host key can be verified, and that answer."""
     from mesosctl.transport import ssh  # importing Paramiko takes longer than many commands
-    from mesosctl.transport.host_key_scan import verifiable
+    from mesosctl.transport.host_key_scan import select_verifiable_hosts
 
-    verifiable_hosts = verifiable(cluster, hosts)
+    verifiable_hosts = select_verifiable_hosts(cluster, hosts)
     if not verifiable_hosts:
         return {}
     with Run(cluster, ssh.SshTransport(cluster), action="read the record", hosts=verifiable_hosts) as run:

@@ -45,36 +45,41 @@ class ClientWays:
     names: tuple[NameProbe, ...] = ()
     urls: tuple[UrlProbe, ...] = ()
 
-    def causes(self, troubled_apps: Collection[str]) -> Iterator[Problem]:
+    def find_causes(self, troubled_apps: Collection[str]) -> Iterator[Problem]:
         """Yield one problem for each kind of failure that the probes found.
 
         A task that does not answer is left out if its app is in `troubled_apps`, because `doctor` already lists that
         app with a reason.
         """
         if proxied := [probe for probe in self.names if probe.result is NameResult.PROXIED]:
-            yield _cause("names-unusable", "tasks cannot use names or VIPs", proxied, "mesos-agent", _EXEMPT)
+            yield _make_problem("names-unusable", "tasks cannot use names or VIPs", proxied, "mesos-agent", _EXEMPT)
 
         if failed := [probe for probe in self.names if probe.failure and probe.result is not NameResult.PROXIED]:
             only_lookups = all((probe.client, probe.result) == ("command", NameResult.NO_NAME) for probe in failed)
             fix = _HOST_LOOKUPS if only_lookups else ""
-            yield _cause("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names", fix)
+            yield _make_problem("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names", fix)
 
         by_fault: dict[str, list[UrlProbe]] = {}
         for probe in self.urls:
             if probe.failure and not (probe.fault == "task" and probe.app in troubled_apps):
                 by_fault.setdefault(probe.fault, []).append(probe)
         for fault, probes in by_fault.items():
-            yield _cause("url-not-served", "URLs are not served", probes, "mesos-ingress", _URL_FIXES.get(fault, ""))
+            yield _make_problem(
+                "url-not-served", "URLs are not served", probes, "mesos-ingress", _URL_FIXES.get(fault, "")
+            )
 
 
-def go(run: Run, faulty: Collection[str]) -> ClientWays:
+def run_probes(run: Run, faulty: Collection[str]) -> ClientWays:
     """Run the probes on the hosts with the role `names` or `ingress`, and return the results.
 
     The hosts in `faulty` are left out, because a probe there would only time out and repeat a known fault.
     """
 
-    def program(host: Host) -> str:
-        programs = {Role.NAMES: probe_clients.names_program(run.cluster), Role.INGRESS: probe_clients.urls_program()}
+    def build_program(host: Host) -> str:
+        programs = {
+            Role.NAMES: probe_clients.build_names_program(run.cluster),
+            Role.INGRESS: probe_clients.build_urls_program(),
+        }
         return "".join(
             f'(\n{text}\n) </dev/null | while read -r _line; do tell {role} "$_line"; done\n'
             for role, text in programs.items()
@@ -82,7 +87,7 @@ def go(run: Run, faulty: Collection[str]) -> ClientWays:
         )
 
     hosts = [host for host in run.alive if host.name not in faulty and (host.has(Role.NAMES) or host.has(Role.INGRESS))]
-    answers = ask(run, "clients", program, hosts=hosts) if hosts else {}
+    answers = ask(run, "clients", build_program, hosts=hosts) if hosts else {}
 
     names: list[NameProbe] = []
     urls: list[UrlProbe] = []
@@ -94,7 +99,7 @@ def go(run: Run, faulty: Collection[str]) -> ClientWays:
     return ClientWays(tuple(names), tuple(urls))
 
 
-def _cause(id: str, title: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Problem:
+def _make_problem(id: str, title: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Problem:
     """Return one problem that lists the first few failed probes. Without `fix`, it advises to restart `service`."""
     hosts = tuple(dict.fromkeys(probe.host for probe in failed))
     lines = [f"{probe.host}: {probe.failure}" for probe in failed[:SHOWN]]

@@ -8,30 +8,30 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster
-from mesosctl.model.vault import authorities
+from mesosctl.model.vault import parse_authorities
 from mesosctl.problems import Problem
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.safety_checks import authority, identity
 
 
-def question(cluster: Cluster) -> str:
+def build_ca_query(cluster: Cluster) -> str:
     """Return the shell commands with which a host reports the certificate authorities (CAs) that it trusts."""
-    return script("facts/authorities.sh", {"_conf": configuration_directory(cluster)})
+    return render_script("facts/authorities.sh", {"_conf": configuration_directory(cluster)})
 
 
-def out_of_date(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Problem | None:
+def check_up_to_date(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Problem | None:
     """Return a problem if this machine lacks something to manage the secured cluster, and otherwise None.
 
     `answers` has each host's output of `build_ca_query`.
     """
-    trusted = {name: authorities(answer.first("authorities")) for name, answer in answers.items()}
-    return authority.out_of_date(cluster, trusted)
+    trusted = {name: parse_authorities(answer.first("authorities")) for name, answer in answers.items()}
+    return authority.check_machine_is_current(cluster, trusted)
 
 
-def misleads(refusal: Problem | None) -> bool:
+def makes_status_misleading(refusal: Problem | None) -> bool:
     """Whether a refusal of the identity checks means that the status which the hosts report is meaningless.
 
     That is so only if the inventory is wrong. Outdated secrets do not matter, because each host queries its services

@@ -28,7 +28,7 @@ def gather_deeply(run: Run, *, prerequisites: bool = True) -> None:
     tried = run.cluster
     _update_targets(run)
     # If the facts have revealed other addresses or ports, the hosts have tried the wrong ones.
-    if _targets(tried) != _targets(run.cluster):
+    if _list_targets(tried) != _list_targets(run.cluster):
         run.gather(deep=True, prerequisites=prerequisites)
 
     confirm_findings(run)
@@ -44,5 +44,5 @@ def _update_targets(run: Run) -> None:
     run.continue_with(resolve_ssh_ports(cluster, run.facts))
 
 
-def _targets(cluster: Cluster) -> list[tuple[str, int]]:
+def _list_targets(cluster: Cluster) -> list[tuple[str, int]]:
     return [(host.address, host.sshd_port) for host in cluster.hosts]

@@ -19,13 +19,13 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import host_list, plural, some
-from mesosctl.tasks.marathon.service import framework
+from mesosctl.support.text import host_list, list_some, plural
+from mesosctl.tasks.marathon.service import get_framework_name
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.safety_checks.zookeeper_members import RESTORE
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper import minority
-from mesosctl.tasks.zookeeper.members import emptied, server_data
+from mesosctl.tasks.zookeeper.members import find_emptied_servers, get_server_data
 
 LOST_DATA, NO_QUORUM = "zookeeper-data", "no-quorum"
 FRAMEWORK_NODE = f"/registry/{zlib.crc32(b'framework') % 64:02x}/framework"
@@ -37,22 +37,22 @@ CONNECT_SECONDS = 10
 
 def diagnose(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> tuple[Problem, ...]:
     """Return a problem for a lost quorum and one for lost data, as far as they apply."""
-    no_quorum = lost_quorum(cluster, facts, unreachable) or too_few_with_data(cluster, facts, unreachable)
-    return tuple(filter(None, (no_quorum, lost_data(cluster, facts))))
+    no_quorum = detect_lost_quorum(cluster, facts, unreachable) or detect_emptied_majority(cluster, facts, unreachable)
+    return tuple(filter(None, (no_quorum, detect_lost_data(cluster, facts))))
 
 
-def serving(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Host]:
+def list_serving_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Host]:
     """Return the hosts whose ZooKeeper server is part of a quorum."""
     servers = cluster.with_role(Role.ZOOKEEPER)
     return [host for host in servers if host.name in facts and facts[host.name].zookeeper.serves]
 
 
-def lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> Problem | None:
+def detect_lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> Problem | None:
     """Return a problem if too few servers are reachable for a quorum, but some of them still have the data."""
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     silent = [name for name in servers if name in unreachable]
-    survivors = [name for name in servers if name in facts and server_data(cluster, facts[name]).commits]
-    if not survivors or serving(cluster, facts) or len(servers) - len(silent) >= majority(len(servers)):
+    survivors = [name for name in servers if name in facts and get_server_data(cluster, facts[name]).commits]
+    if not survivors or list_serving_hosts(cluster, facts) or len(servers) - len(silent) >= majority(len(servers)):
         return None
 
     return Problem(
@@ -65,17 +65,19 @@ def lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Colle
     )
 
 
-def too_few_with_data(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> Problem | None:
+def detect_emptied_majority(
+    cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]
+) -> Problem | None:
     """Return a problem if the reachable servers can form a quorum only with servers that were reinstalled or emptied.
 
     Every server without facts must be known to be unreachable, and not merely left out of the run.
     """
-    servers = minority.find(cluster, facts)
+    servers = minority.find_minority(cluster, facts)
     were_all_asked = servers and set(servers.silent) <= set(unreachable)
-    return servers.problem(cluster) if servers and were_all_asked else None
+    return servers.to_problem(cluster) if servers and were_all_asked else None
 
 
-def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
+def detect_lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
     """Return a problem if no ZooKeeper server has the cluster's state any more.
 
     An empty server that can copy the state from the others is not a loss.
@@ -83,84 +85,82 @@ def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
 
     # A running ZooKeeper has lost its data if the agents run tasks of a Marathon that it does not know.
-    if running := serving(cluster, facts):
-        tasks = _forgotten_tasks(cluster, facts, running)
+    if running := list_serving_hosts(cluster, facts):
+        tasks = _find_forgotten_tasks(cluster, facts, running)
         if not tasks:
             return None
-        evidence = (
-            f"it is running without the state of the Marathon that started {_described(tasks)}. They are still running"
-        )
+        evidence = f"it is running without the state of the Marathon that started {_describe_tasks(tasks)}. They are still running"
         return Problem(LOST_DATA, servers, evidence, RESTORE, title="ZooKeeper has lost its data")
 
     # A stopped ZooKeeper has lost its data if its directories were emptied, and no server has any commits.
-    directories = emptied(cluster, facts)
-    if not directories or any(name not in facts or server_data(cluster, facts[name]).commits for name in servers):
+    directories = find_emptied_servers(cluster, facts)
+    if not directories or any(name not in facts or get_server_data(cluster, facts[name]).commits for name in servers):
         return None
 
     evidence = f"{', '.join(directories)} has no data on any server"
-    if tasks := marathon_tasks(cluster, facts):
-        evidence += f". The agents are still running {_described(tasks)}"
+    if tasks := list_marathon_tasks(cluster, facts):
+        evidence += f". The agents are still running {_describe_tasks(tasks)}"
     fix = f"if a disk is not mounted, mount it. Otherwise {RESTORE}"
     return Problem(LOST_DATA, servers, evidence, fix, title="ZooKeeper has lost its data")
 
 
-def lost_with_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
+def detect_reinstalled_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
     """Return a problem if no server has data although the cluster's agents have run, as after reinstalling all servers.
 
     This does not stop `bootstrap`, because it has to install the servers before anything can be restored.
     """
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
-    if not servers or not facts.keys() >= set(servers) or serving(cluster, facts):
+    if not servers or not facts.keys() >= set(servers) or list_serving_hosts(cluster, facts):
         return None
 
     # Look at all hosts, because a server that is about to leave the ensemble may still have the data.
-    directories = (server_data(cluster, host) for host in facts.values())
+    directories = (get_server_data(cluster, host) for host in facts.values())
     agents = (host.mesos.agent for host in facts.values() if host.identity.record)
     if any(data.commits or data.unread for data in directories) or not any(agent and agent.started for agent in agents):
         return None
 
     evidence = f"ZooKeeper has no data on {host_list(list(servers), 60)}, although the cluster has run before"
-    if tasks := marathon_tasks(cluster, facts):
-        evidence += f". The agents are still running {_described(tasks)}"
+    if tasks := list_marathon_tasks(cluster, facts):
+        evidence += f". The agents are still running {_describe_tasks(tasks)}"
     return Problem(LOST_DATA, servers, evidence, RESTORE, title="ZooKeeper has lost its data")
 
 
-def marathon_tasks(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Task]:
+def list_marathon_tasks(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Task]:
     """Return the tasks of the cluster's current and former Marathons, read from the bundled agents' checkpoints."""
     reports = (report_from_disk(name, host_facts.mesos) for name, host_facts in facts.items())
-    return [task for report in reports for task in report.tasks if task.framework == framework(cluster)]
+    return [task for report in reports for task in report.tasks if task.framework == get_framework_name(cluster)]
 
 
-def stored_frameworks(cluster: Cluster, servers: Sequence[Host] = ()) -> tuple[str, set[str]]:
+def read_framework_ids(cluster: Cluster, servers: Sequence[Host] = ()) -> tuple[str, set[str]]:
     """Return Marathon's framework id in ZooKeeper ("" if it has none), and the abandoned ids.
 
     Raises MesosctlError if ZooKeeper cannot be read.
     """
     from kazoo.exceptions import NoNodeError
 
-    with zookeeper.session(cluster, servers, CONNECT_SECONDS) as client:
+    with zookeeper.open_session(cluster, servers, CONNECT_SECONDS) as client:
 
-        def content(node: str) -> str:
+        def read_node(node: str) -> str:
             try:
                 return str(client.get(cluster.marathon.zk_path + node)[0].decode(errors="replace"))
             except NoNodeError:
                 return ""
 
-        return content(FRAMEWORK_NODE).strip('"'), set(content(ABANDONED_NODE).split())
+        return read_node(FRAMEWORK_NODE).strip('"'), set(read_node(ABANDONED_NODE).split())
 
 
-def _forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers: Sequence[Host]) -> list[Task]:
+def _find_forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers: Sequence[Host]) -> list[Task]:
     """Return the Marathon tasks whose framework id ZooKeeper has neither as the current nor as an abandoned one.
 
     The result is empty if that cannot be determined.
     """
     marathons = [surveyed.mesos.marathon for surveyed in facts.values() if surveyed.mesos.marathon]
-    tasks = marathon_tasks(cluster, facts)
-    if not tasks or not marathons or not all(_keeps_state_there(cluster, surveyed) for surveyed in marathons):
+    tasks = list_marathon_tasks(cluster, facts)
+    if not tasks or not marathons or not all(_has_id_in_zookeeper(cluster, surveyed) for surveyed in marathons):
         return []
 
     try:
-        current, abandoned = stored_frameworks(cluster, servers)
+        current, abandoned = read_framework_ids(cluster, servers)
     except MesosctlError:
         # The login is wrong or a server is failing. Other checks report that.
         return []
@@ -172,11 +172,11 @@ def _forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers: Sequ
     return [task for task in tasks if task.framework_id not in (current, *abandoned)]
 
 
-def _keeps_state_there(cluster: Cluster, marathon: Configured) -> bool:
+def _has_id_in_zookeeper(cluster: Cluster, marathon: Configured) -> bool:
     """Whether a Marathon keeps its framework id where `read_framework_ids` looks for it."""
     in_zookeeper = marathon.flags.get("internal_store_backend", "zk") == "zk"
     return marathon.runtime == "bundled" and in_zookeeper and marathon.zk_path == cluster.marathon.zk_path
 
 
-def _described(tasks: Sequence[Task]) -> str:
-    return f"{plural(len(tasks), 'task')} of {some(sorted({task.app or task.id for task in tasks}), 'apps')}"
+def _describe_tasks(tasks: Sequence[Task]) -> str:
+    return f"{plural(len(tasks), 'task')} of {list_some(sorted({task.app or task.id for task in tasks}), 'apps')}"

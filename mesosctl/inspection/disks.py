@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 
-from mesosctl.engine.deep_facts import data_folders
+from mesosctl.engine.deep_facts import list_data_folders
 from mesosctl.engine.failure_causes import NO_SPACE
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, DiskType, Host, Role
-from mesosctl.problems import Problem, Severity, merged
+from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.shared.disk_space import DEFAULT_HEADROOM, DiskSpace, Pressure
 from mesosctl.tasks.status import HostStatus
 
@@ -22,22 +22,22 @@ FILLING = "disk-filling"
 MAKE_ROOM = "free some space there; services that exited because of it restart automatically"
 
 
-def question(cluster: Cluster, host: Host) -> str:
+def build_query(cluster: Cluster, host: Host) -> str:
     """Return the shell script that prints the free space of the file systems that a host's services write to.
 
     An agent's MOUNT disks are left out, because each belongs to one app, which may fill it on purpose.
     """
-    folders, has_docker = data_folders(cluster, host), False
+    folders, has_docker = list_data_folders(cluster, host), False
     if host.has(Role.AGENT):
         agent = cluster.agent(host)
         folders += [disk.path for disk in agent.disks if disk.type is DiskType.PATH]
         has_docker = "docker" in agent.containerizers
 
     variables = {"data_folders": "\n".join(folders), "has_docker": "1" if has_docker else ""}
-    return script("engine/free_space.sh", {}) + script("inspection/disks.sh", variables)
+    return render_script("engine/free_space.sh", {}) + render_script("inspection/disks.sh", variables)
 
 
-def read(answer: PrintedValues) -> dict[str, DiskSpace]:
+def parse_answer(answer: PrintedValues) -> dict[str, DiskSpace]:
     """Return the space on each file system by mount point, from the output of `build_query`."""
     disks = {}
     for line in answer.all("space"):
@@ -48,39 +48,39 @@ def read(answer: PrintedValues) -> dict[str, DiskSpace]:
     return disks
 
 
-def full(disks: Mapping[str, DiskSpace]) -> Iterator[Problem]:
-    return (_full(mount_point, space) for mount_point, space in disks.items() if space.is_full)
+def find_full_disks(disks: Mapping[str, DiskSpace]) -> Iterator[Problem]:
+    return (_make_full_problem(mount_point, space) for mount_point, space in disks.items() if space.is_full)
 
 
-def warnings(cluster: Cluster, hosts: Iterable[HostStatus]) -> list[Problem]:
+def find_warnings(cluster: Cluster, hosts: Iterable[HostStatus]) -> list[Problem]:
     """Return a warning for each disk that is filling up, but not full yet.
 
     An agent already deletes dispensable files at that level, so the warning means that this was not enough.
     """
     problems = (problem for status in hosts for problem in find_problems(cluster, status).values())
-    return merged(problem for problem in problems if problem.id == FILLING)
+    return merge_problems(problem for problem in problems if problem.id == FILLING)
 
 
 def find_problems(cluster: Cluster, status: HostStatus) -> dict[str, Problem]:
     """Return the problem of each disk of a host that is filling up or full, by its mount point."""
     host = cluster.host(status.host)
-    headroom = agent_headroom(cluster, host)
+    headroom = get_agent_headroom(cluster, host)
 
     problems = {}
     for mount_point, space in status.disks.items():
         if space.is_full:
-            problems[mount_point] = _full(mount_point, space)
+            problems[mount_point] = _make_full_problem(mount_point, space)
         elif space.pressure(max(headroom, DEFAULT_HEADROOM)) in (Pressure.FILLING, Pressure.SHORT):
-            problems[mount_point] = _filling(host, mount_point, space, headroom)
+            problems[mount_point] = _make_filling_warning(host, mount_point, space, headroom)
     return problems
 
 
-def _full(mount_point: str, space: DiskSpace) -> Problem:
+def _make_full_problem(mount_point: str, space: DiskSpace) -> Problem:
     free = f"{space.free_inodes} inodes" if space.is_fuller_in_inodes else f"{space.free_bytes // 2**20} MB"
     return Problem(NO_SPACE, (), f"{free} free in {mount_point}", MAKE_ROOM, title="full disk")
 
 
-def _filling(host: Host, mount_point: str, space: DiskSpace, headroom: float) -> Problem:
+def _make_filling_warning(host: Host, mount_point: str, space: DiskSpace, headroom: float) -> Problem:
     text = f"{mount_point}: {space}"
     if headroom:
         text += f"; above {1 - headroom:.0%}, the agent deletes old sandboxes there, and then trash that is a day old"
@@ -92,7 +92,7 @@ def _filling(host: Host, mount_point: str, space: DiskSpace, headroom: float) ->
     return Problem(FILLING, (host.name,), text, fix, title="a disk is filling up", severity=Severity.WARNING)
 
 
-def agent_headroom(cluster: Cluster, host: Host) -> float:
+def get_agent_headroom(cluster: Cluster, host: Host) -> float:
     """Return the fraction of its disks that the host's agent tries to keep free, or 0 if the host has no agent."""
     if not host.has(Role.AGENT):
         return 0.0

@@ -26,7 +26,7 @@ from mesosctl.inspection import unfinished_upgrade
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
-from mesosctl.problems import Problem, Severity, merged
+from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.security import vault
 from mesosctl.support.text import SHOWN, plural
 from mesosctl.tasks.common import configuration_directory, set_aside
@@ -35,11 +35,11 @@ from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, NOT_MOUNTED
 from mesosctl.tasks.mesos.master import Masters, MasterState
-from mesosctl.tasks.monitoring.certificate_expiry import renewal
+from mesosctl.tasks.monitoring.certificate_expiry import suggest_renewal_commands
 from mesosctl.tasks.safety_checks import authority, zookeeper_members, zookeeper_split
 from mesosctl.tasks.status import Health
 from mesosctl.tasks.zookeeper.component import Ensemble, EnsembleVerdict
-from mesosctl.tasks.zookeeper.members import emptied, server_data
+from mesosctl.tasks.zookeeper.members import find_emptied_servers, get_server_data
 
 EXPIRES_SOON = timedelta(days=14)
 BOOTSTRAP = "mesosctl bootstrap"
@@ -84,40 +84,43 @@ def diagnose(
     `findings` come from `mesosctl check`. `certificates` has the PEM certificate that each host has installed.
     """
     now = now or datetime.now(UTC)
-    lost, checks = status.disasters or list(_lost_data(cluster, facts)), list(_checks(findings))
-    reverted = list(_reverted(cluster, facts))
-    certificate_causes = list(_certificates(cluster, now))
+    lost, checks = (
+        status.disasters or list(_find_emptied_zookeepers(cluster, facts)),
+        list(_select_check_errors(findings)),
+    )
+    reverted = list(_find_outdated_secrets(cluster, facts))
+    certificate_causes = list(_check_declared_certificates(cluster, now))
 
     # First come the causes that can make services fail.
     causes = [
         *lost,
         *checks,
         *reverted,
-        *_ensembles(cluster, facts),
-        *_problems(status, _hosts([*lost, *reverted]), checks),
+        *_check_ensemble_members(cluster, facts),
+        *_select_host_problems(status, _collect_hosts([*lost, *reverted]), checks),
         *certificate_causes,
-        *_installed(certificates or {}, _hosts(certificate_causes), now),
-        *_paths(cluster, facts),
+        *_check_installed_certificates(certificates or {}, _collect_hosts(certificate_causes), now),
+        *_check_zookeeper_paths(cluster, facts),
     ]
 
     # Then come the services, on hosts without a cause so far. If ZooKeeper has lost its data or its quorum, all of
     # these would be symptoms.
     if not status.disasters:
-        causes += _services(status, faulty_hosts(causes))
-        causes += _agents(status, faulty_hosts(causes))
-        causes += _health(cluster, status, faulty_hosts(causes))
-        causes += _orphans(status)
-        causes += unfinished_upgrade.problems(status.hosts)
+        causes += _check_services(status, find_faulty_hosts(causes))
+        causes += _find_unregistered_agents(status, find_faulty_hosts(causes))
+        causes += _check_component_health(cluster, status, find_faulty_hosts(causes))
+        causes += _find_disconnected_frameworks(status)
+        causes += unfinished_upgrade.find_problems(status.hosts)
 
-    return [_with_command(_in_inventory_order(cluster, cause)) for cause in merged(causes)]
+    return [_with_command(_sort_hosts(cluster, cause)) for cause in merge_problems(causes)]
 
 
-def faulty_hosts(causes: Iterable[Problem]) -> set[str]:
+def find_faulty_hosts(causes: Iterable[Problem]) -> set[str]:
     """Return the hosts on which these causes have broken something. A certificate that expires soon does not count."""
-    return _hosts(cause for cause in causes if cause.title != ENDS_SOON)
+    return _collect_hosts(cause for cause in causes if cause.title != ENDS_SOON)
 
 
-def effects(status: ClusterStatus) -> list[str]:
+def describe_effects(status: ClusterStatus) -> list[str]:
     """Return the consequences of ZooKeeper's failure for the whole cluster, as lines of text, or an empty list."""
     ensemble = status.healths.get("ensemble")
     if status.disasters:
@@ -129,7 +132,7 @@ def effects(status: ClusterStatus) -> list[str]:
     return []
 
 
-def installed_certificates(run: Run) -> dict[str, str]:
+def fetch_installed_certificates(run: Run) -> dict[str, str]:
     """Return the certificate on each host as PEM. On a host that missed a renewal, it differs from this machine's
     copy.
     """
@@ -141,7 +144,7 @@ def installed_certificates(run: Run) -> dict[str, str]:
     return {name: base64.b64decode(text).decode(errors="replace") for name, text in encoded.items() if text}
 
 
-def _hosts(causes: Iterable[Problem]) -> set[str]:
+def _collect_hosts(causes: Iterable[Problem]) -> set[str]:
     return {host for cause in causes for host in cause.hosts}
 
 
@@ -151,28 +154,28 @@ def _with_command(cause: Problem) -> Problem:
     return replace(cause, fix="; ".join(filter(None, (cause.fix, command))))
 
 
-def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _find_emptied_zookeepers(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a cause for ZooKeeper servers that have lost the data which they had."""
-    is_data_left = any(server_data(cluster, host_facts).commits for host_facts in facts.values())
-    for directory, names in emptied(cluster, facts).items():
+    is_data_left = any(get_server_data(cluster, host_facts).commits for host_facts in facts.values())
+    for directory, names in find_emptied_servers(cluster, facts).items():
         evidence = f"{directory} is empty" + ("; other servers have the data" if is_data_left else "")
         fix = f"{BOOTSTRAP}, then mesosctl start-cluster" if is_data_left else zookeeper_members.RESTORE
         yield Problem("zookeeper-data", tuple(names), evidence, fix, title="ZooKeeper has lost its data")
 
 
-def _reverted(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _find_outdated_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a cause for the hosts that still use secrets which a rotation has replaced."""
-    if hosts := authority.behind(cluster, facts):
+    if hosts := authority.find_hosts_behind(cluster, facts):
         yield Problem(authority.RETIRED_SECRETS, hosts, authority.BEHIND, BOOTSTRAP, title="outdated secrets")
 
 
-def _checks(findings: Iterable[Problem]) -> Iterator[Problem]:
+def _select_check_errors(findings: Iterable[Problem]) -> Iterator[Problem]:
     """Return the errors among the findings that `CHECKS` lists, in its order and with its titles."""
     errors = [finding for finding in findings if finding.severity is Severity.ERROR]
     return (replace(error, title=title) for id, title in CHECKS.items() for error in errors if error.id == id)
 
 
-def _problems(status: ClusterStatus, explained: set[str], checks: Iterable[Problem]) -> Iterator[Problem]:
+def _select_host_problems(status: ClusterStatus, explained: set[str], checks: Iterable[Problem]) -> Iterator[Problem]:
     """Yield the problems that `status` found on each host, such as services that keep exiting, without symptoms.
 
     A host with a full or missing disk reports only that. Any other host in `explained` reports nothing. A problem is
@@ -188,27 +191,27 @@ def _problems(status: ClusterStatus, explained: set[str], checks: Iterable[Probl
                 yield problem
 
 
-def _certificates(cluster: Cluster, now: datetime) -> Iterator[Problem]:
+def _check_declared_certificates(cluster: Cluster, now: datetime) -> Iterator[Problem]:
     """Yield the causes for the certificates that this machine would install: expired, expiring or invalid ones."""
     if cluster.secure:
-        yield from _of_vault(cluster, now)
+        yield from _check_vault(cluster, now)
     elif tls := cluster.mesos.tls:
         fix = f"replace {tls.certificate}, then {BOOTSTRAP}"
         for host in cluster.hosts:
             if host.certificate:
-                yield from _certificate(host.certificate, host.name, fix, now)
+                yield from _check_certificate(host.certificate, host.name, fix, now)
 
 
-def _of_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
+def _check_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
     """Yield the causes in a secured cluster's stored secrets: expiring certificates, and unfinished changes of
     security.
     """
     stored = vault.read(ClusterState(cluster.state_dir))
     certified = stored.hosts if stored else {}
     expiries = {name: datetime.fromtimestamp(certificate.until, UTC) for name, certificate in certified.items()}
-    fix = renewal(cluster, {name for name, expiry in expiries.items() if expiry <= now})
+    fix = suggest_renewal_commands(cluster, {name for name, expiry in expiries.items() if expiry <= now})
     for name, expiry in expiries.items():
-        if cause := _ending(expiry, name, fix, now):
+        if cause := _check_expiry(expiry, name, fix, now):
             yield cause
 
     if cluster.moving:
@@ -220,23 +223,25 @@ def _of_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
         yield Problem("rotation", (), evidence, command, title="unfinished rotation")
 
 
-def _installed(certificates: Mapping[str, str], explained: set[str], now: datetime) -> Iterator[Problem]:
+def _check_installed_certificates(
+    certificates: Mapping[str, str], explained: set[str], now: datetime
+) -> Iterator[Problem]:
     for name, pem in certificates.items():
         if name not in explained:
-            yield from _certificate(pem, name, BOOTSTRAP, now)
+            yield from _check_certificate(pem, name, BOOTSTRAP, now)
 
 
-def _certificate(pem: str, host: str, fix: str, now: datetime) -> Iterator[Problem]:
+def _check_certificate(pem: str, host: str, fix: str, now: datetime) -> Iterator[Problem]:
     try:
         expiry = x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc
     except ValueError as error:
         yield Problem("certificate", (host,), str(error), fix, title="invalid certificate")
         return
-    if cause := _ending(expiry, host, fix, now):
+    if cause := _check_expiry(expiry, host, fix, now):
         yield cause
 
 
-def _ending(expiry: datetime, host: str, fix: str, now: datetime) -> Problem | None:
+def _check_expiry(expiry: datetime, host: str, fix: str, now: datetime) -> Problem | None:
     """Return a cause if a certificate has expired or will expire soon, and otherwise None."""
     if expiry - now > EXPIRES_SOON:
         return None
@@ -244,28 +249,30 @@ def _ending(expiry: datetime, host: str, fix: str, now: datetime) -> Problem | N
     return Problem("certificate", (host,), f"valid until {expiry:%Y-%m-%d}", fix, title=title)
 
 
-def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_ensemble_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a cause for each ZooKeeper server that is configured for other members than the inventory declares."""
     ensemble = {host.address.strip("[]") for host in cluster.with_role(Role.ZOOKEEPER)}
-    split = {name: refusal for refusal in zookeeper_split.refusals(cluster, facts) for name in refusal.hosts}
+    split = {name: refusal for refusal in zookeeper_split.find_refusals(cluster, facts) for name in refusal.hosts}
 
     for name, host_facts in facts.items():
         peers = {peer.address.strip("[]") for peer in host_facts.zookeeper.peers.values()}
         if name in split:
             yield replace(split[name], id="ensemble", title="split from the ensemble")
         elif cluster.host(name).has(Role.ZOOKEEPER) and peers and peers != ensemble:
-            evidence = f"zoo.cfg has the servers {_list(peers)}, the inventory {_list(ensemble)}"
+            evidence = (
+                f"zoo.cfg has the servers {_format_addresses(peers)}, the inventory {_format_addresses(ensemble)}"
+            )
             yield Problem("ensemble", (name,), evidence, BOOTSTRAP, title="configured for another ensemble")
 
 
-def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a cause for each program that uses another path in ZooKeeper than the inventory declares.
 
     That is the path at which a master or Marathon keeps its state, or at which an agent or Marathon looks for the
     masters.
     """
 
-    def configured(role: Role) -> dict[str, Configured]:
+    def list_programs(role: Role) -> dict[str, Configured]:
         """Return the current configuration of a role's program on each host that has it."""
         programs = {
             name: getattr(host_facts.mesos, role) for name, host_facts in facts.items() if cluster.host(name).has(role)
@@ -277,7 +284,7 @@ def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         (Role.MASTER, "mesos", cluster.mesos.zk_path, "mesos-registry"),
         (Role.MARATHON, "marathon", cluster.marathon.zk_path, "marathon-zk-path"),
     ):
-        paths = {name: program.zk_path for name, program in configured(role).items() if program.zk_path}
+        paths = {name: program.zk_path for name, program in list_programs(role).items() if program.zk_path}
         most_agree = 2 * list(paths.values()).count(declared) > len(cluster.with_role(role))
         for name, path in paths.items():
             if path != declared:
@@ -290,15 +297,15 @@ def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 )
 
     # A path that some master really uses is accepted here, because that master has been reported above.
-    known_paths = {"", cluster.mesos.zk_path, *(program.zk_path for program in configured(Role.MASTER).values())}
+    known_paths = {"", cluster.mesos.zk_path, *(program.zk_path for program in list_programs(Role.MASTER).values())}
     for role in (Role.AGENT, Role.MARATHON):
-        for name, program in configured(role).items():
+        for name, program in list_programs(role).items():
             if program.masters_path not in known_paths:
                 evidence = f"{role} looks for the masters at {program.masters_path}, not at {cluster.mesos.zk_path}"
                 yield Problem("zk-path", (name,), evidence, BOOTSTRAP, title=title)
 
 
-def _agents(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
+def _find_unregistered_agents(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
     """Yield a cause for each agent that is running, but is not registered although a master leads."""
     masters = status.healths.get("masters")
     if not (isinstance(masters, Masters) and masters.leaders):
@@ -311,7 +318,7 @@ def _agents(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
             yield Problem("unregistered", (host.host,), evidence, title="agent is not registered")
 
 
-def _services(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
+def _check_services(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
     """Yield a cause for each service that is missing, stopped or disabled, on hosts without another cause."""
     for host in status.hosts:
         if host.host in explained:
@@ -329,7 +336,7 @@ def _services(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
                 yield Problem("disabled", (host.host,), evidence, BOOTSTRAP, title=f"{service.name} is disabled")
 
 
-def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
+def _check_component_health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
     """Yield a cause for each unhealthy component, unless one of its hosts or another component explains that."""
     unasked = frozenset(host.host for host in status.hosts if host.failure)
     for component in COMPONENTS:
@@ -341,7 +348,7 @@ def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Ite
             continue
 
         description = health.describe(unasked)
-        healthy_hosts = _sound_hosts(component, status)
+        healthy_hosts = _find_healthy_hosts(component, status)
         restart = f"mesosctl logs {component.service} shows why; mesosctl restart {component.service} restarts it"
         yield Problem(
             f"{component.role}-unhealthy",
@@ -352,7 +359,7 @@ def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Ite
         )
 
 
-def _sound_hosts(component: Component, status: ClusterStatus) -> set[str]:
+def _find_healthy_hosts(component: Component, status: ClusterStatus) -> set[str]:
     """Return the hosts whose own report shows that they are not to blame for a component's trouble."""
     standings = {host.host: host.standings.get(component.role) for host in status.hosts}
     return {name for name, standing in standings.items() if standing and not component.probe.is_at_fault(standing)}
@@ -366,7 +373,7 @@ def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -
     return replace(health, agents=health.agents + len(absent)).healthy
 
 
-def _orphans(status: ClusterStatus) -> Iterator[Problem]:
+def _find_disconnected_frameworks(status: ClusterStatus) -> Iterator[Problem]:
     """Yield a cause if a master has disconnected frameworks, whose tasks have no owner.
 
     An unhealthy Marathon that is not subscribed does not count, because it is reported as a cause of its own.
@@ -392,11 +399,11 @@ def _orphans(status: ClusterStatus) -> Iterator[Problem]:
             yield Problem("no-owner", (host.host,), evidence, fix, title="tasks without an owner")
 
 
-def _in_inventory_order(cluster: Cluster, cause: Problem) -> Problem:
+def _sort_hosts(cluster: Cluster, cause: Problem) -> Problem:
     """Return the cause with its hosts in the order of the inventory."""
     order = {host.name: place for place, host in enumerate(cluster.hosts)}
     return replace(cause, hosts=tuple(sorted(cause.hosts, key=lambda name: order.get(name, -1))))
 
 
-def _list(addresses: Iterable[str]) -> str:
+def _format_addresses(addresses: Iterable[str]) -> str:
     return ", ".join(sorted(addresses))

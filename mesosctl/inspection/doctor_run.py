@@ -28,14 +28,14 @@ from mesosctl.inspection import (
 )
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import proxy
-from mesosctl.inspection.check.all_checks import faults
+from mesosctl.inspection.check.all_checks import run_fault_checks
 from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.deep_survey import gather_deeply
-from mesosctl.inspection.doctor import ENDS_SOON, diagnose, faulty_hosts, installed_certificates
+from mesosctl.inspection.doctor import ENDS_SOON, diagnose, fetch_installed_certificates, find_faulty_hosts
 from mesosctl.inspection.overload import OverloadedHost, find_overloaded
 from mesosctl.inspection.proxy import proxy_causes, proxy_processes
 from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
-from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
+from mesosctl.inspection.status import ClusterStatus, gather_status, with_disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 from mesosctl.tasks.common import agent_hostname
@@ -78,71 +78,82 @@ def examine(run: Run, *, probe: bool) -> Examination:
     """
     gather_deeply(run, prerequisites=False)
     cluster = run.cluster
-    proxy.gather(run)
-    certificates = installed_certificates(run)
-    status = with_disasters(run, gather(run))
+    proxy.gather_proxy_facts(run)
+    certificates = fetch_installed_certificates(run)
+    status = with_disasters(run, gather_status(run))
     if run.report.interrupted:
         raise KeyboardInterrupt
 
     # If the inventory does not describe these hosts, every other finding would be misleading.
-    identity_refusals = identity.refusals(cluster, run.facts)
-    if identity_refusals and control_machine.misleads(identity_refusals[0]):
-        return Examination(ClusterStatus(hosts=()), tuple(map(_cause, identity_refusals)), ())
+    identity_refusals = identity.find_refusals(cluster, run.facts)
+    if identity_refusals and control_machine.makes_status_misleading(identity_refusals[0]):
+        return Examination(ClusterStatus(hosts=()), tuple(map(_convert_refusal, identity_refusals)), ())
 
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
-    causes = diagnose(cluster, run.facts, faults(cluster, run.facts, failures), status, certificates=certificates)
+    causes = diagnose(
+        cluster, run.facts, run_fault_checks(cluster, run.facts, failures), status, certificates=certificates
+    )
     # After a refusal, the master may be that of another cluster, so it is not asked.
     if not identity_refusals:
         causes = lost_agents.explain(cluster, status, causes)
 
     # Test the cluster from end to end.
     may_probe = probe and not identity_refusals and not status.disasters
-    probes = _probes(run, status, causes) if may_probe else []
-    ways = client_ways.go(run, faulty_hosts(causes)) if may_probe else ClientWays()
+    probes = _run_agent_probes(run, status, causes) if may_probe else []
+    ways = client_ways.run_probes(run, find_faulty_hosts(causes)) if may_probe else ClientWays()
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
 
     # Add the remaining causes. An agent whose host has a new address is still registered at the old one, and must not
     # be reported as unlisted too.
     unlisted = () if any(cause.id == "address" for cause in causes) else status.unlisted
-    causes = [*map(_cause, identity_refusals), *unlisted, *work_causes.of_authority(cluster, status), *causes]
+    causes = [
+        *map(_convert_refusal, identity_refusals),
+        *unlisted,
+        *work_causes.find_expiring_ca(cluster, status),
+        *causes,
+    ]
     agents = proxy_processes.gather(run, with_tasks=True)
     causes += proxy_causes.find(run, agents)
-    causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status), *work_causes.of_acme(status)]
-    causes += ways.causes(troubled_apps={app.id for app in status.troubled})
-    causes += work_causes.of_set_aside(status)
-    causes += work_causes.of_docker(cluster, run.facts, status)
+    causes += [
+        *work_causes.summarize_failed_probes(probes),
+        *work_causes.find_awaited_agents(cluster, status),
+        *work_causes.find_failed_acme_orders(status),
+    ]
+    causes += ways.find_causes(troubled_apps={app.id for app in status.troubled})
+    causes += work_causes.find_set_aside_items(status)
+    causes += work_causes.find_stopped_docker_engines(cluster, run.facts, status)
     if not status.disasters:
-        causes += work_causes.of_cut_off_agents(status, _hostnames(cluster, causes))
+        causes += work_causes.find_cut_off_agents(status, _list_affected_hostnames(cluster, causes))
 
-    orphans = orphaned_volumes.find(cluster, run.facts, status)
-    causes += orphans.causes()
+    orphans = orphaned_volumes.find_orphaned(cluster, run.facts, status)
+    causes += orphans.list_causes()
     # With any other cause, stuck apps may be mere symptoms.
     if all(cause.title == ENDS_SOON for cause in causes):
-        causes += work_causes.of_stuck_apps(cluster, status, _crowded_out(cluster, status))
-    causes += work_causes.of_standstills(status)
-    causes += state_folder.twins(cluster)
+        causes += work_causes.find_stuck_apps(cluster, status, _find_crowded_out_apps(cluster, status))
+    causes += work_causes.find_held_apps_and_jobs(status)
+    causes += state_folder.find_clusters_sharing_secrets(cluster)
 
     # Add details to the causes, and collect the warnings.
-    volume_lines = largest_volumes.find(run, status.hosts)
+    volume_lines = largest_volumes.describe_troubled_disks(run, status.hosts)
     causes = largest_volumes.add_to(causes, volume_lines)
-    warnings = largest_volumes.add_to(disks.warnings(cluster, status.hosts), volume_lines)
+    warnings = largest_volumes.add_to(disks.find_warnings(cluster, status.hosts), volume_lines)
     warnings += empty_volumes.find_warnings(cluster, status)
     # In an unhealthy cluster, a server may not answer and agents may be missing.
     if status.green:
-        warnings += spread.warnings(cluster)
+        warnings += spread.find_warnings(cluster)
 
     return Examination(
         status,
         tuple(causes),
         tuple(probes),
         ways,
-        proxy_processes.tasks_with_old_proxy(cluster, agents),
-        [*warnings, *orphans.warnings()],
+        proxy_processes.find_tasks_with_old_proxy(cluster, agents),
+        [*warnings, *orphans.list_warnings()],
         find_overloaded(run.facts),
     )
 
 
-def _crowded_out(cluster: Cluster, status: ClusterStatus) -> set[str]:
+def _find_crowded_out_apps(cluster: Cluster, status: ClusterStatus) -> set[str]:
     """Return the ids of the apps that wait for resources which other tasks are using.
 
     The master is asked for this, because Marathon sees only the offers of free resources.
@@ -153,33 +164,33 @@ def _crowded_out(cluster: Cluster, status: ClusterStatus) -> set[str]:
 
     try:
         with closing(ClusterApis(cluster, via_ssh=True)) as apis:
-            current, agents = workloads.read(apis.marathon), apis.master().agents()
+            current, agents = workloads.read_states(apis.marathon), apis.master().agents()
     except MesosctlError:
         # The apps are still reported as waiting, only without this detail.
         return set()
     return {id for id in waiting & current.keys() if is_crowded_out(current[id], agents)}
 
 
-def _hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set[str]:
+def _list_affected_hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set[str]:
     """Return the names of the hosts of these causes, and also the names under which their agents register."""
     names = {name for cause in causes for name in cause.hosts}
     return names | {agent_hostname(cluster, host) for host in cluster.hosts if host.name in names}
 
 
-def _cause(refusal: Problem) -> Problem:
+def _convert_refusal(refusal: Problem) -> Problem:
     """Return a refusal of the identity checks as a cause, with `doctor`'s id and title."""
     if refusal.id == authority.CLUSTER_SECRETS:
         return replace(refusal, id="secrets", title="missing secrets")
     return replace(refusal, id="identity", title="the inventory does not match the hosts")
 
 
-def _probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]) -> list[AgentProbe]:
+def _run_agent_probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]) -> list[AgentProbe]:
     """Launch a test task on the agents, and return a result for each.
 
     An agent whose host has a known fault is reported as not probed, because its probe would only wait and then repeat
     that fault.
     """
-    faulty = faulty_hosts(causes)
+    faulty = find_faulty_hosts(causes)
     down = {host.host for host in status.hosts if host.failure}
     standings = {host.host: host.standings.get(Role.MASTER) for host in status.hosts}
     # A master that does not lead, or may be frozen, is not asked.

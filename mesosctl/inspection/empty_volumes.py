@@ -17,7 +17,7 @@ from mesosctl.model import Cluster
 from mesosctl.problems import Problem, Severity
 from mesosctl.shared.marathon_model.answers.residents import LostVolume
 from mesosctl.support.text import printable
-from mesosctl.tasks.marathon.component import Marathons
+from mesosctl.tasks.marathon.component import MarathonHealth
 
 ID = "started-empty"
 WARNED_SECONDS = 7 * 86400
@@ -36,7 +36,7 @@ def describe_loss(loss: LostVolume) -> str:
 def find_warnings(cluster: Cluster, status: ClusterStatus) -> list[Problem]:
     """Return a warning for each app that has recently lost a volume, and has not been restored since."""
     marathons = status.healths.get("marathon")
-    if status.disasters or not (isinstance(marathons, Marathons) and marathons.leaders):
+    if status.disasters or not (isinstance(marathons, MarathonHealth) and marathons.leaders):
         return []
 
     try:
@@ -45,10 +45,10 @@ def find_warnings(cluster: Cluster, status: ClusterStatus) -> list[Problem]:
     except MesosctlError:
         # Other findings explain why Marathon does not answer.
         return []
-    return [_warn_of(loss) for loss in losses if time.time() - loss.at < WARNED_SECONDS]
+    return [_make_warning(loss) for loss in losses if time.time() - loss.at < WARNED_SECONDS]
 
 
-def _warn_of(loss: LostVolume) -> Problem:
+def _make_warning(loss: LostVolume) -> Problem:
     fix = (
         f"to get the data of a backup: mesosctl restore FILE --app {printable(loss.app)} --replace-volume. "
         "If the app does not need them, ignore this; the warning ends after a week"

@@ -28,7 +28,7 @@ VolumeLines = Mapping[tuple[str, str], str]
 MOST_VOLUMES = 3
 
 
-def find(run: Run, hosts: Sequence[HostStatus]) -> VolumeLines:
+def describe_troubled_disks(run: Run, hosts: Sequence[HostStatus]) -> VolumeLines:
     """Return a line about the largest volumes for each disk that has a problem.
 
     Only the agents with such a disk are asked, because measuring a volume reads all of its directories.
@@ -40,7 +40,7 @@ def find(run: Run, hosts: Sequence[HostStatus]) -> VolumeLines:
 
     # Only the host knows the file system of a volume, because its path may lead through links and mounts.
     holders = [run.cluster.host(name) for name in volumes]
-    answers = ask(run, "volumes", lambda host: _ask_for_mount_points(volumes[host.name]), hosts=holders)
+    answers = ask(run, "volumes", lambda host: _build_mount_point_query(volumes[host.name]), hosts=holders)
 
     lines: dict[tuple[str, str], str] = {}
     for name, answer in answers.items():
@@ -89,7 +89,7 @@ def _measure_volumes(run: Run, agents: Sequence[Host]) -> dict[str, list[StoredV
     return volumes
 
 
-def _ask_for_mount_points(volumes: Sequence[StoredVolume]) -> str:
+def _build_mount_point_query(volumes: Sequence[StoredVolume]) -> str:
     """Return the shell commands that print the index and the mount point of each volume."""
     return "".join(
         f'tell mount_point "{index} $(timeout 10 df --output=target -- {shlex.quote(volume.path)} 2>&1 | sed 1d)"\n'

@@ -18,7 +18,7 @@ from datetime import datetime, timedelta, timezone
 
 from mesosctl.engine.probe import ask_one
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.errors import UsageError
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Host
@@ -52,7 +52,7 @@ class LogLine:
     """Whether the line continues the previous one."""
 
 
-def service_named(name: str) -> Component:
+def find_component(name: str) -> Component:
     """Return the component whose service or role has this name. Raises UsageError if there is none."""
     for component in COMPONENTS:
         if {name, name.removesuffix("s")} & {component.service, component.role}:
@@ -88,23 +88,23 @@ class LogReader(PrintedValues):
         self._last = {"file": 0.0, "journal": 0.0}
         """The latest timestamp from each of the two sources, or 0 before the first."""
 
-    def line(self, line: str) -> None:
+    def add_line(self, line: str) -> None:
         """Handle one line of the script's output. Lines that are not from a log are left to the base class."""
         key, _, text = line.removeprefix(self._prefix).partition(" ")
         if not line.startswith(self._prefix) or key not in self._last:
-            super().line(line)
+            super().add_line(line)
             return
 
         match = (IN_FILE if key == "file" else IN_JOURNAL).match(text)
         if match:
-            self._last[key] = self._file_time(match) if key == "file" else float(match[1])
+            self._last[key] = self._parse_file_time(match) if key == "file" else float(match[1])
             text = text[match.end() :]
         elif not self._last[key]:
             # This is the rest of an entry that began before the requested time.
             return
         self._take(LogLine(time=self._last[key], host=self._host, text=self._mask(text), follows=not match))
 
-    def _file_time(self, match: re.Match[str]) -> float:
+    def _parse_file_time(self, match: re.Match[str]) -> float:
         """Return a log file's timestamp as seconds since 1970, using the time zone that the host has reported."""
         zone = self.first("zone") or "+0000"
         offset = timedelta(hours=int(zone[1:3]), minutes=int(zone[3:5])) * (-1 if zone[0] == "-" else 1)
@@ -112,10 +112,10 @@ class LogReader(PrintedValues):
         return moment.replace(tzinfo=timezone(offset)).timestamp()
 
 
-def read(run: Run, component: Component, *, count: int, since: Since | None) -> list[LogLine]:
+def read_lines(run: Run, component: Component, *, count: int, since: Since | None) -> list[LogLine]:
     """Return the last `count` lines of the log file and the journal on each host, sorted by time."""
     entries: list[LogLine] = []
-    _on_hosts(run, component, entries.append, count=count, since=since, follow=False)
+    _stream_logs(run, component, entries.append, count=count, since=since, follow=False)
     return sorted(entries, key=lambda entry: entry.time)
 
 
@@ -123,14 +123,14 @@ def follow(run: Run, component: Component, take: Callable[[LogLine], None], *, c
     """Call `take` with each new entry, one call at a time, until the run is interrupted."""
     lock = threading.Lock()
 
-    def one_at_a_time(entry: LogLine) -> None:
+    def take_with_lock(entry: LogLine) -> None:
         with lock:
             take(entry)
 
-    _on_hosts(run, component, one_at_a_time, count=count, since=since, follow=True)
+    _stream_logs(run, component, take_with_lock, count=count, since=since, follow=True)
 
 
-def _on_hosts(
+def _stream_logs(
     run: Run,
     component: Component,
     take: Callable[[LogLine], None],
@@ -140,7 +140,7 @@ def _on_hosts(
     follow: bool,
 ) -> None:
     """Run logs.sh on the component's hosts in parallel, and call `take` with each line from those hosts' threads."""
-    body = script(
+    body = render_script(
         "inspection/logs.sh",
         {
             "unit": component.service,
@@ -152,8 +152,8 @@ def _on_hosts(
         },
     )
 
-    def work(host: Host) -> None:
+    def read_host(host: Host) -> None:
         timeout = FOLLOWED_FOR if follow else run.options.host_timeout
         ask_one(run, host, body, lambda nonce: LogReader(host.name, nonce, run.mask, take), timeout=timeout)
 
-    run.on_hosts("logs", [host for host in run.alive if host.has(component.role)], work)
+    run.on_hosts("logs", [host for host in run.alive if host.has(component.role)], read_host)

@@ -12,16 +12,16 @@ from contextlib import closing, suppress
 from dataclasses import replace
 
 from mesosctl.clients.apis import ClusterApis
-from mesosctl.clients.master import Agent, AgentRoster, is_of
+from mesosctl.clients.master import Agent, AgentRoster, is_agent_of_host
 from mesosctl.clients.residents import Residents, select_bound_to
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model.answers.residents import Resident
-from mesosctl.support.text import printable, some
+from mesosctl.support.text import list_some, printable
 from mesosctl.tasks.common import agent_hostname
-from mesosctl.tasks.marathon.component import Marathons
+from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.mesos.master import Masters
 
 _NO_ANSWER = ("unreachable", "timeout")
@@ -60,7 +60,7 @@ def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) 
         hostnames = {*host.aliases, agent_hostname(cluster, host)}
         apps = None if residents is None else sorted({item.app for item in select_bound_to(residents, hostnames)})
         if _is_lost(host, hostnames, roster, has_volumes=bool(apps)):
-            fixes[host.name] = _advise(host.name, apps)
+            fixes[host.name] = _format_advice(host.name, apps)
 
     explained = []
     for cause in causes:
@@ -82,7 +82,7 @@ def _list_residents(cluster: Cluster, status: ClusterStatus, apis: ClusterApis) 
         return ()
 
     marathons = status.healths.get("marathon")
-    if isinstance(marathons, Marathons) and marathons.leaders:
+    if isinstance(marathons, MarathonHealth) and marathons.leaders:
         with suppress(MesosctlError):
             return Residents(apis.marathon).list()
     return None
@@ -95,7 +95,7 @@ def _is_lost(host: Host, hostnames: Collection[str], roster: AgentRoster, *, has
     """
 
     def select_own(agents: Iterable[Agent]) -> list[Agent]:
-        return [agent for agent in agents if is_of(agent, host) or agent.hostname in hostnames]
+        return [agent for agent in agents if is_agent_of_host(agent, host) or agent.hostname in hostnames]
 
     # A drained agent is reported as inactive even while it is connected.
     if any(agent.connected or agent.deactivated for agent in select_own(roster.registered)):
@@ -103,7 +103,7 @@ def _is_lost(host: Host, hostnames: Collection[str], roster: AgentRoster, *, has
     return has_volumes or bool(select_own([*roster.registered, *roster.recovering, *roster.unreachable]))
 
 
-def _advise(host: str, apps: Sequence[str] | None) -> str:
+def _format_advice(host: str, apps: Sequence[str] | None) -> str:
     """Return the advice for a lost host. `apps` are the apps with volumes on it, or None if that is unknown."""
     opening = "start the host, or repair its network. If it is permanently lost"
     remove = f"mesosctl remove {host} --force"
@@ -112,7 +112,7 @@ def _advise(host: str, apps: Sequence[str] | None) -> str:
     if not apps:
         return f"{opening}, run `{remove}`"
     return (
-        f"{opening}, first restore the apps that have volumes on it ({some(apps, 'in all')}) from a backup: "
+        f"{opening}, first restore the apps that have volumes on it ({list_some(apps, 'in all')}) from a backup: "
         f"`{format_restore_command(apps)}`. Then run `{remove}`, which gives empty volumes to apps that were not "
         "restored"
     )

@@ -11,7 +11,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 
 from mesosctl.clients.apis import ClusterApis
-from mesosctl.clients.orphaned_volumes import orphaned
+from mesosctl.clients.orphaned_volumes import find_orphaned_volumes
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
 from mesosctl.clients.volumes import Volume
 from mesosctl.errors import MesosctlError
@@ -31,7 +31,7 @@ class OrphanedVolumes:
     left_over: Sequence[Volume] = ()
     """The volumes that no instance is waiting for. They only take up space."""
 
-    def causes(self) -> list[Problem]:
+    def list_causes(self) -> list[Problem]:
         if not self.awaited:
             return []
         app = self.awaited[0].app
@@ -39,19 +39,19 @@ class OrphanedVolumes:
             f"for each app: mesosctl app scale {app} 0 && mesosctl volume export {app} FILE && "
             f"mesosctl volume import {app} FILE && mesosctl app scale {app} N"
         )
-        return [_problem(self.awaited, fix)]
+        return [_make_problem(self.awaited, fix)]
 
-    def warnings(self) -> list[Problem]:
+    def list_warnings(self) -> list[Problem]:
         if not self.left_over:
             return []
         fix = (
             "`mesosctl volume export ID FILE` saves the data, with an id from `mesosctl volume list -o json`. "
             "The master's /destroy-volumes and /unreserve free the space"
         )
-        return [replace(_problem(self.left_over, fix), severity=Severity.WARNING)]
+        return [replace(_make_problem(self.left_over, fix), severity=Severity.WARNING)]
 
 
-def find(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> OrphanedVolumes:
+def find_orphaned(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> OrphanedVolumes:
     """Ask the agents that have volumes, and return the orphaned ones.
 
     Nothing is found while Marathon is unhealthy, because its framework id is then unknown. `doctor` reports that as a
@@ -66,8 +66,8 @@ def find(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) ->
 
     with suppress(MesosctlError), closing(ClusterApis(cluster, via_ssh=True)) as apis:
         volumes = [volume for agent in apis.trash().holdings(holders) for volume in agent.volumes]
-        if ids := orphaned(apis, volumes):
-            awaited = _awaited(apis, volumes, status)
+        if ids := find_orphaned_volumes(apis, volumes):
+            awaited = _find_awaited_ids(apis, volumes, status)
             orphans = [volume for volume in volumes if volume.id in ids]
             return OrphanedVolumes(
                 awaited=[volume for volume in orphans if volume.id in awaited],
@@ -76,7 +76,7 @@ def find(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) ->
     return OrphanedVolumes()
 
 
-def _awaited(apis: ClusterApis, volumes: Sequence[Volume], status: ClusterStatus) -> set[str]:
+def _find_awaited_ids(apis: ClusterApis, volumes: Sequence[Volume], status: ClusterStatus) -> set[str]:
     """Return the ids of the volumes that Marathon's instances expect to use."""
     try:
         sites = (resident.site for resident in Residents(apis.marathon).list())
@@ -87,7 +87,7 @@ def _awaited(apis: ClusterApis, volumes: Sequence[Volume], status: ClusterStatus
         return {volume.id for volume in volumes if volume.app in waiting}
 
 
-def _problem(volumes: Sequence[Volume], fix: str) -> Problem:
+def _make_problem(volumes: Sequence[Volume], fix: str) -> Problem:
     lines = [f"{volume.app}: {volume.path} on {volume.host}" for volume in volumes[:SHOWN]]
     if len(volumes) > SHOWN:
         lines.append(f"and {len(volumes) - SHOWN} more")

@@ -15,13 +15,13 @@ from urllib.parse import urlsplit
 from mesosctl.clients import endpoints
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.tasks.marathon.component import Marathons
+from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.mesos.master import Masters
 from mesosctl.transport.route import Routes, Way
 
 FIRST_UNPRIVILEGED_PORT = 1024
 LAST_PORT = 65535
-INSTEAD_OF_PRIVILEGED = 8000
+PRIVILEGED_PORT_OFFSET = 8000
 """What is added to a port that only root may listen on, so that 443 becomes 8443."""
 
 
@@ -49,44 +49,44 @@ class ForwardedPage:
         return f"{self.scheme}://localhost:{self.port}"
 
 
-def forwarded_pages(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]:
+def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]:
     """Return a tunnel for each web UI that this machine cannot reach directly.
 
     The tunnels lead to the leaders. Another master would redirect the browser to an address that it cannot reach, and
     another Marathon would send no events.
     """
-    marathon = _leader(cluster, status.healths.get("marathon"))
-    master = _leader(cluster, status.healths.get("masters"))
+    marathon = _get_leader(cluster, status.healths.get("marathon"))
+    master = _get_leader(cluster, status.healths.get("masters"))
     routes = Routes(cluster)
 
     pages: list[ForwardedPage] = []
 
     def forward(title: str, url: str, via: Host) -> None:
         server = urlsplit(url)
-        port = _local_port(server.port or 0, taken={page.port for page in pages})
+        port = _choose_local_port(server.port or 0, taken={page.port for page in pages})
         pages.append(ForwardedPage(title=title, via=via.name, port=port, scheme=server.scheme, server=server.netloc))
 
-    if marathon and routes.way(marathon) is not Way.DIRECT:
+    if marathon and routes.find_way(marathon) is not Way.DIRECT:
         # If the leading master's host also runs a Marathon, the firewall lets it reach the leading one. One SSH login
         # then serves both tunnels.
         via = master if master and master.has(Role.MARATHON) else marathon
-        forward("Marathon", endpoints.url(cluster, marathon, Role.MARATHON), via)
-    if master and routes.way(master) is not Way.DIRECT:
-        forward("Mesos", endpoints.url(cluster, master, Role.MASTER), master)
+        forward("Marathon", endpoints.build_service_url(cluster, marathon, Role.MARATHON), via)
+    if master and routes.find_way(master) is not Way.DIRECT:
+        forward("Mesos", endpoints.build_service_url(cluster, master, Role.MASTER), master)
     return pages
 
 
-def _leader(cluster: Cluster, health: object) -> Host | None:
-    return cluster.host(health.leaders[0]) if isinstance(health, Marathons | Masters) and health.leaders else None
+def _get_leader(cluster: Cluster, health: object) -> Host | None:
+    return cluster.host(health.leaders[0]) if isinstance(health, MarathonHealth | Masters) and health.leaders else None
 
 
-def _local_port(remote: int, *, taken: Container[int]) -> int:
+def _choose_local_port(remote: int, *, taken: Container[int]) -> int:
     """Return a free local port for a tunnel, as close to the remote port as possible.
 
     The port must really be free, and not used by `mesosctl dev`, for example. ssh would carry on without the tunnel,
     and the browser would send the password to the other program.
     """
-    usual = remote if remote >= FIRST_UNPRIVILEGED_PORT else remote + INSTEAD_OF_PRIVILEGED
+    usual = remote if remote >= FIRST_UNPRIVILEGED_PORT else remote + PRIVILEGED_PORT_OFFSET
     candidates = range(usual, LAST_PORT + 1)
     return next((port for port in candidates if port not in taken and not is_in_use(port)), usual)
 

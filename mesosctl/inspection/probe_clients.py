@@ -12,7 +12,7 @@ import shlex
 from dataclasses import dataclass
 from enum import StrEnum
 
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.model import Cluster
 from mesosctl.resources.program import without_comments
 from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN
@@ -89,17 +89,17 @@ class UrlProbe:
         return "" if self.fault in ("", "no-task") else printable(f"{self.url} of {self.app}: {self.message}")
 
 
-def names_program(cluster: Cluster) -> str:
+def build_names_program(cluster: Cluster) -> str:
     """Return the shell program of the names probe. It prints a line `CLIENT RESULT` for each kind of client."""
     variables = {
         "link": names.SERVICE,
-        "resolver": names.network_of(cluster.names).resolver,
+        "resolver": names.split_network(cluster.names).resolver,
         "files": f"{names.RUN_DIR}/tasks",
         "vip_name": PROBE_NAME,
         "app_domain": DOMAIN,
         "vip_domain": VIP_DOMAIN,
     }
-    return agent.functions() + without_comments(script("inspection/probe_names.sh", variables))
+    return agent.read_shell_functions() + without_comments(render_script("inspection/probe_names.sh", variables))
 
 
 def read_names(host: str, printed: str) -> list[NameProbe]:
@@ -107,7 +107,7 @@ def read_names(host: str, printed: str) -> list[NameProbe]:
     return [NameProbe(host, client, NameResult(result)) for client, _, result in lines if client in _CLIENTS]
 
 
-def urls_program() -> str:
+def build_urls_program() -> str:
     """Return the shell program of the URL probe, which prints JSON.
 
     A runtime older than 0.4 has no such probe, and exits with status 2 for the unknown option. The program then prints

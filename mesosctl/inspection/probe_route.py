@@ -61,12 +61,12 @@ class SshRoute:
             try:
                 return self._forwarder.dial_from(self._via, host, port)
             except NoTunnel as error:
-                if error.cause != "unreachable" or host != self._via.address or self._routes.is_only_inside(host):
+                if error.cause != "unreachable" or host != self._via.address or self._routes.is_remote_loopback(host):
                     raise
                 self._direct = True
         return dial_directly(host, port)
 
-    def knock(self, source: Host, targets: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], str]:
+    def try_connections(self, source: Host, targets: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], str]:
         """Connect from the host `source` to each address and port. Returns the targets that failed, with the reason."""
         lines = [
             f"knock {sh(address)} {port} &\n" + ("" if number % _AT_ONCE else "wait\n")
@@ -76,7 +76,7 @@ class SshRoute:
         nonce = secrets.token_hex(8)
         answer = PrintedValues(nonce)
         program = assemble([TELL, _KNOCK, *lines, "wait\n"], nonce=nonce, write=False)
-        self._forwarder.connection(source).run(program, answer.line, timeout=60 + len(targets))
+        self._forwarder.get_connection(source).run(program, answer.add_line, timeout=60 + len(targets))
         if not answer.complete:
             raise TransportError("connection-lost", "the connection was lost", host=source.name)
 

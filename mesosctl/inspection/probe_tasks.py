@@ -67,7 +67,7 @@ def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: 
         seconds_left = began + OFFER_SECONDS + (0 if unplaced else LAUNCH_SECONDS) - time.monotonic()
 
         if event := framework.next_event(seconds_left):
-            calls += [pool.submit(framework.call, kind, **fields) for kind, fields in _answers(event, tasks)]
+            calls += [pool.submit(framework.call, kind, **fields) for kind, fields in _handle_event(event, tasks)]
         elif unplaced:
             for task in unplaced:
                 task.skipped = "the master offers none of its unreserved resources"
@@ -81,7 +81,7 @@ def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: 
     pool.submit(framework.call, "SUPPRESS")
 
 
-def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str, Json]]:
+def _handle_event(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str, Json]]:
     """Update the tasks from an event of the master, and yield the type and fields of each call that answers it.
 
     An offer is accepted for its agent's task, or else declined. A status update is acknowledged, and may decide a
@@ -92,7 +92,7 @@ def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str,
         task = tasks.get(offer["agent_id"]["value"])
         info: Json | None = None
         if task and task.pending and not task.port:
-            info = _task_info(task, offer)
+            info = _build_task_info(task, offer)
 
         if info:
             operation = {"type": "LAUNCH", "launch": {"task_infos": [info]}}
@@ -117,7 +117,7 @@ def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str,
             task.failure = message
 
 
-def _task_info(task: ProbeTask, offer: Json) -> Json | None:
+def _build_task_info(task: ProbeTask, offer: Json) -> Json | None:
     """Return the TaskInfo that launches the task on an offer, and set `task.port`.
 
     Returns None if the offer has too few unreserved resources, or no port.

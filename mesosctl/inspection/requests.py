@@ -38,7 +38,7 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
     login_filter = f" | grep -aF {sh(json.dumps({'login': login})[1:-1])}" if login else ""
     select_lines = f"grep -a {sh(_LINE)}{login_filter} | tail -n {count}"
 
-    def program(host: Host) -> str:
+    def build_program(host: Host) -> str:
         lines = []
         for component in COMPONENTS:
             if component.role in ROLES and host.has(component.role):
@@ -52,14 +52,16 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
         return "\n".join(lines) + "\n"
 
     requests: list[dict[str, Any]] = []
-    for name, answer in ask(run, "audit", program, hosts=[host for host in run.alive if host.roles & ROLES]).items():
+    for name, answer in ask(
+        run, "audit", build_program, hosts=[host for host in run.alive if host.roles & ROLES]
+    ).items():
         # A line may be in both the file and the journal, and must be counted only once.
         lines = Counter(answer.all("file")) | Counter(answer.all("journal"))
-        requests += _parse(name, lines.elements())
+        requests += _parse_lines(name, lines.elements())
     return sorted(requests, key=lambda request: request["time"])
 
 
-def _parse(host: str, lines: Iterable[str]) -> Iterator[dict[str, Any]]:
+def _parse_lines(host: str, lines: Iterable[str]) -> Iterator[dict[str, Any]]:
     """Yield a request for each valid audit line, with its host's name and with all values made printable."""
     for line in lines:
         try:

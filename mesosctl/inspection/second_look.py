@@ -20,7 +20,7 @@ from mesosctl.inspection.check import clock
 from mesosctl.inspection.check.network import listens_for_others
 from mesosctl.inspection.overload import is_overloaded
 from mesosctl.model import Cluster, Host
-from mesosctl.tasks.ports import calls
+from mesosctl.tasks.ports import list_outgoing_connections
 
 _Target = tuple[Host, int]
 """A host, and one of its ports."""
@@ -34,7 +34,7 @@ def confirm_findings(run: Run) -> None:
     if clock.needs_measuring_again(run.cluster, run.facts):
         _read_clocks_again(run)
 
-    targets = {host.name: list(_doubtful_targets(run.cluster, host, run.facts)) for host in run.alive}
+    targets = {host.name: list(_find_doubtful_targets(run.cluster, host, run.facts)) for host in run.alive}
     _connect_again(run, targets)
     _forget_refusals_of_restarted_servers(run, targets)
 
@@ -54,10 +54,10 @@ def _read_clocks_again(run: Run) -> None:
     run.on_hosts(FACTS_STAGE, run.alive, read_clock, shown=False)
 
 
-def _doubtful_targets(cluster: Cluster, host: Host, all_facts: Mapping[str, Facts]) -> Iterator[_Target]:
+def _find_doubtful_targets(cluster: Cluster, host: Host, all_facts: Mapping[str, Facts]) -> Iterator[_Target]:
     """Yield the ports of other hosts that `host` could not connect to, and for which a firewall would be blamed."""
     facts = all_facts[host.name]
-    for other, port in calls(cluster, host):
+    for other, port in list_outgoing_connections(cluster, host):
         if other.name not in all_facts:
             continue
         match facts.port_probes.get((other.address, port.number)):
@@ -74,7 +74,7 @@ def _connect_again(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
     """Let each host retry its `targets`, and store the new outcomes in its facts."""
 
     def connect(host: Host) -> None:
-        program = deep_facts.knock_program((other.address, port) for other, port in targets[host.name])
+        program = deep_facts.build_knock_program((other.address, port) for other, port in targets[host.name])
         answer = ask_one(run, host, program, PrintedValues, timeout=run.options.host_timeout)
         facts = run.facts[host.name]
         outcomes = dict(map(parse_knock, answer.all("knock")))
@@ -105,13 +105,13 @@ def _forget_refusals_of_restarted_servers(run: Run, targets: Mapping[str, Sequen
 
     for name, other, port in refusals:
         # Without `ss`, the processes are unknown, and the refusal stands.
-        pids_before = _process_ids(run.facts[other.name].listeners, port)
-        if pids_before and pids_before.isdisjoint(_process_ids(listeners_now.get(other.name, ()), port)):
+        pids_before = _find_listening_pids(run.facts[other.name].listeners, port)
+        if pids_before and pids_before.isdisjoint(_find_listening_pids(listeners_now.get(other.name, ()), port)):
             probes = {
                 key: outcome for key, outcome in run.facts[name].port_probes.items() if key != (other.address, port)
             }
             run.facts[name] = replace(run.facts[name], port_probes=probes)
 
 
-def _process_ids(listeners: Sequence[ListeningPort], port: int) -> set[int]:
+def _find_listening_pids(listeners: Sequence[ListeningPort], port: int) -> set[int]:
     return {listener.pid for listener in listeners if listener.port == port and listener.pid}

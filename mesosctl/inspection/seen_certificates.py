@@ -18,19 +18,21 @@ SECONDS = 10.0
 """How long to wait for the host's answer."""
 
 
-def look_at_certificates(run: Run) -> None:
+def record_certificate_expiry(run: Run) -> None:
     """Ask one of the run's hosts when its certificates expire, unless the command already knows of some.
 
     One host is enough, because `bootstrap` renews all certificates together.
     """
-    question = certificate_expiry.question(run.cluster)
+    question = certificate_expiry.build_certificate_query(run.cluster)
     hosts = [host for host in run.alive if host.roles]
     if not question or not hosts:
         return
-    if certificate_ends.seen() or run.report.interrupted:
+    if certificate_ends.get_recorded_expiries() or run.report.interrupted:
         return
 
     # The command itself has succeeded, and must not fail because of this extra question.
     with suppress(TransportError):
         answer = ask_one(run, hosts[0], question, PrintedValues, timeout=SECONDS)
-        certificate_ends.note(hosts[0].name, certificate_expiry.read(answer.all("certificates")))
+        certificate_ends.record_expiries(
+            hosts[0].name, certificate_expiry.parse_certificate_answers(answer.all("certificates"))
+        )

@@ -11,7 +11,7 @@ from contextlib import closing
 from mesosctl.clients import requirements, workloads
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent
-from mesosctl.clients.placement import allowed_agents, lacking
+from mesosctl.clients.placement import allowed_agents, list_lacking_resources
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Role
@@ -22,23 +22,23 @@ ONE_HOST = "one-host"
 _CONSTRAINT = '["hostname", "GROUP_BY"]'
 
 
-def warnings(cluster: Cluster) -> list[Problem]:
+def find_warnings(cluster: Cluster) -> list[Problem]:
     """Ask Marathon and the leading master, and return a warning if any apps depend on a single host."""
     if len(cluster.with_role(Role.AGENT)) < 2 or not cluster.with_role(Role.MARATHON):
         return []
 
     try:
         with closing(ClusterApis(cluster, via_ssh=True)) as apis:
-            apps, agents = workloads.read(apis.marathon), apis.master().agents()
+            apps, agents = workloads.read_states(apis.marathon), apis.master().agents()
     except MesosctlError:
         # `doctor` reports a server that does not answer as a separate problem.
         return []
-    return on_one_host(apps.values(), agents)
+    return check_single_host_apps(apps.values(), agents)
 
 
-def on_one_host(apps: Iterable[AppState], agents: Sequence[Agent]) -> list[Problem]:
+def check_single_host_apps(apps: Iterable[AppState], agents: Sequence[Agent]) -> list[Problem]:
     """Return one warning that covers all apps which could be spread over more hosts, or an empty list."""
-    affected = [(app, others) for app in apps if (others := _other_suitable_hosts(app, agents))]
+    affected = [(app, others) for app in apps if (others := _find_other_suitable_hosts(app, agents))]
     if not affected:
         return []
 
@@ -52,7 +52,7 @@ def on_one_host(apps: Iterable[AppState], agents: Sequence[Agent]) -> list[Probl
         ONE_HOST,
         tuple(sorted({app.active[0].host for app, _ in affected})),
         "\n".join(evidence),
-        "; ".join(dict.fromkeys(_fix(app) for app, _ in affected[:SHOWN])),
+        "; ".join(dict.fromkeys(_suggest_fix(app) for app, _ in affected[:SHOWN])),
         title="apps that depend on a single host",
         apps=tuple(app.id for app, _ in affected),
         severity=Severity.WARNING,
@@ -60,7 +60,7 @@ def on_one_host(apps: Iterable[AppState], agents: Sequence[Agent]) -> list[Probl
     return [warning]
 
 
-def _other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[str]:
+def _find_other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[str]:
     """Return the other hosts on which one of an app's instances could run, if all its instances share a host.
 
     The result is empty during a deployment, which is still placing the instances.
@@ -71,14 +71,14 @@ def _other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[str]:
     if current_agent is None:
         return []
 
-    may_leave_region = any(rule.fieldName == "@region" for rule in requirements.constraints(app.spec))
-    needs = requirements.reservation(app)
+    may_leave_region = any(rule.fieldName == "@region" for rule in requirements.read_constraints(app.spec))
+    needs = requirements.sum_resources_with_volumes(app)
     with_room: list[Agent] = []
     for agent in agents:
         if agent.hostname == current_agent.hostname or not agent.connected or agent.deactivated:
             continue
         is_region_allowed = may_leave_region or agent.value_of("@region") == current_agent.value_of("@region")
-        if is_region_allowed and not lacking(needs, agent.free):
+        if is_region_allowed and not list_lacking_resources(needs, agent.free):
             with_room.append(agent)
 
     # Apply the app's constraints as if one instance moved, and all others stayed where they are.
@@ -86,9 +86,9 @@ def _other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[str]:
     return [agent.hostname for agent in allowed]
 
 
-def _fix(app: AppState) -> str:
+def _suggest_fix(app: AppState) -> str:
     if app.is_resident:
         return f"instances stay with their volumes: the constraint {_CONSTRAINT} spreads only new ones"
-    if any(rule.operator == "GROUP_BY" for rule in requirements.constraints(app.spec)):
+    if any(rule.operator == "GROUP_BY" for rule in requirements.read_constraints(app.spec)):
         return f"mesosctl app restart {app.id}"
     return f"give the app the constraint {_CONSTRAINT}, and apply it again"

@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import answer_to
+from mesosctl.engine.scripts import run_query
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host
@@ -22,7 +22,7 @@ from mesosctl.model.report import HostFailure
 from mesosctl.model.state import ClusterState
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.ssh import accounts
-from mesosctl.tasks.ssh.keys import key_of, revoked_lines
+from mesosctl.tasks.ssh.keys import extract_key, list_revoked_keys
 
 _QUESTION = r"""{
 	each_file list_keys
@@ -55,7 +55,7 @@ class KeyPlace:
 
     @property
     def key(self) -> str:
-        return key_of(self.line)
+        return extract_key(self.line)
 
 
 @dataclass(slots=True)
@@ -94,40 +94,40 @@ def list_keys(run: Run) -> KeyList:
     """Return this machine's two keys, followed by all other keys that the search finds on the hosts."""
     # The facts are needed because other operators' revocations are stored only on the cluster's servers.
     run.gather()
-    revoked = revoked_lines(resolve_cluster(run.cluster, run.facts, refresh_only=True))
-    result = search(run, revoked)
+    revoked = list_revoked_keys(resolve_cluster(run.cluster, run.facts, refresh_only=True))
+    result = search_accounts(run, revoked)
 
-    revoked_keys = {key_of(line) for line in revoked.splitlines()}
+    revoked_keys = {extract_key(line) for line in revoked.splitlines()}
     places: dict[str, list[KeyPlace]] = {}
     for place in result.places:
         places.setdefault(place.key, []).append(place)
 
-    def listed(kind: str, public: str, file: Path | None = None) -> ListedKey:
+    def make_listed_key(kind: str, public: str, file: Path | None = None) -> ListedKey:
         """Return a key with its places, and remove those from `places`, so that each key is listed once."""
-        key = key_of(public)
+        key = extract_key(public)
         return ListedKey(
             kind=kind, public=public, file=file, is_revoked=key in revoked_keys, places=places.pop(key, ())
         )
 
-    own = [listed(*key) for key in _own_keys(run.cluster)]
-    others = [listed("other", _without_options(first.line)) for first, *_ in list(places.values())]
+    own = [make_listed_key(*key) for key in _list_own_keys(run.cluster)]
+    others = [make_listed_key("other", _strip_options(first.line)) for first, *_ in list(places.values())]
     return KeyList(keys=[*own, *others], search=result)
 
 
-def search(run: Run, revoked: str) -> KeySearch:
+def search_accounts(run: Run, revoked: str) -> KeySearch:
     """Search all accounts on the run's hosts for keys. `revoked` has one public key on each line."""
-    program = accounts.program(revoked, is_thorough=True) + _QUESTION
+    program = accounts.build_program(revoked, is_thorough=True) + _QUESTION
     answers: dict[str, PrintedValues] = {}
 
     def ask(host: Host) -> None:
         execute = partial(run.connection(host).run, timeout=run.options.host_timeout)
-        answers[host.name] = answer_to([program], host.name, execute, PrintedValues)
+        answers[host.name] = run_query([program], host.name, execute, PrintedValues)
 
     run.on_hosts("keys", run.alive, ask, shown=False)
 
     result = KeySearch(failures=run.report.failures)
     for name in (host.name for host in run.alive):
-        result.places += _places(name, answers[name])
+        result.places += _parse_places(name, answers[name])
         if unsearched := answers[name].all("unsearched"):
             result.unsearched[name] = sorted(set(unsearched))
         if command := answers[name].first("command"):
@@ -135,10 +135,10 @@ def search(run: Run, revoked: str) -> KeySearch:
     return result
 
 
-def _places(host: str, answer: PrintedValues) -> Iterator[KeyPlace]:
+def _parse_places(host: str, answer: PrintedValues) -> Iterator[KeyPlace]:
     for value in answer.all("key"):
         # Any user can write these lines, and they are printed on the operator's terminal, so remove control characters.
-        fields = [_printable(text) for text in value.split("\t", 3)]
+        fields = [_make_printable(text) for text in value.split("\t", 3)]
         section, _, line = fields[-1].partition(" ")
         if len(fields) == 4 and section in tuple(Section):
             account, file, is_read, _ = fields
@@ -147,18 +147,18 @@ def _places(host: str, answer: PrintedValues) -> Iterator[KeyPlace]:
             )
 
 
-def _printable(text: str) -> str:
+def _make_printable(text: str) -> str:
     return "".join(character if character.isprintable() else " " for character in text).strip()
 
 
-def _own_keys(cluster: Cluster) -> Iterator[tuple[str, str, Path]]:
+def _list_own_keys(cluster: Cluster) -> Iterator[tuple[str, str, Path]]:
     """Yield the kind, the public key and the private key's path for each of this machine's two keys."""
     state = ClusterState(cluster.state_dir)
     yield "operator", cluster.keys.operator_public, state.operator_key
     yield "nodes", cluster.keys.node_public, state.node_key
 
 
-def _without_options(line: str) -> str:
+def _strip_options(line: str) -> str:
     """Return a line of authorized_keys without the options before the key. The comment is kept."""
-    key = key_of(line)
+    key = extract_key(line)
     return key + line.rpartition(key.rpartition(" ")[2])[2] if key else line

@@ -14,26 +14,26 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from mesosctl.engine.failure_causes import NO_SPACE, why_exiting
+from mesosctl.engine.failure_causes import NO_SPACE, make_crash_loop_error
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import control_machine, disasters, disks, unlisted
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause, as_failure
-from mesosctl.resources.program import unindented, without_comments
+from mesosctl.resources.program import without_comments, without_indentation
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 from mesosctl.support.expiry import LAST_DAYS
 from mesosctl.support.polling import wait_until
 from mesosctl.tasks import components
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.marathon.component import Marathons
+from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.tasks.mesos import interpreter
-from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, AgentState, start_docker
+from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, AgentState, suggest_starting_docker
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
@@ -82,7 +82,7 @@ class ClusterStatus:
         """
         return (
             not self.disasters
-            and all(works(host) and not _cannot_run_some_apps(host) for host in self.hosts)
+            and all(is_host_working(host) and not _cannot_run_some_apps(host) for host in self.hosts)
             and not any(space.is_full for host in self.hosts for space in host.disks.values())
             and all(health is None or health.healthy for health in self.healths.values())
         )
@@ -91,33 +91,35 @@ class ClusterStatus:
     def troubled(self) -> tuple[Diagnosis, ...]:
         """The apps and pods that are failing, waiting or unhealthy."""
         marathons = self.healths.get("marathon")
-        return marathons.troubled if isinstance(marathons, Marathons) else ()
+        return marathons.troubled if isinstance(marathons, MarathonHealth) else ()
 
     @property
     def held_apps(self) -> tuple[HeldApp, ...] | None:
         """The apps and pods that a restore keeps stopped, or None if Marathon does not report them."""
         marathons = self.healths.get("marathon")
-        return marathons.held_apps if isinstance(marathons, Marathons) else None
+        return marathons.held_apps if isinstance(marathons, MarathonHealth) else None
 
     @property
     def blocked_jobs(self) -> tuple[BlockedJob, ...]:
         """The jobs that miss their runs, because the previous run is on an unreachable agent."""
         marathons = self.healths.get("marathon")
-        return marathons.blocked_jobs if isinstance(marathons, Marathons) else ()
+        return marathons.blocked_jobs if isinstance(marathons, MarathonHealth) else ()
 
-    def expiry_notices(self, cluster: Cluster) -> list[Problem]:
-        return certificate_expiry.notices(cluster, {host.host: host.certificates for host in self.hosts})
+    def list_expiry_notices(self, cluster: Cluster) -> list[Problem]:
+        return certificate_expiry.report_expiring_certificates(
+            cluster, {host.host: host.certificates for host in self.hosts}
+        )
 
     @property
     def trouble(self) -> bool:
         """Whether some component still lacks something that usually follows soon after its start."""
         return any(health and health.describe(frozenset()).trouble for health in self.healths.values())
 
-    def document(self) -> dict[str, Any]:
+    def to_document(self) -> dict[str, Any]:
         """Return the status as a JSON document, with the hosts, the problems and the health of each component."""
         probes = {component.probe.summary_key: component.probe for component in COMPONENTS}
         return {
-            "hosts": [_document(host) for host in self.hosts],
+            "hosts": [_make_host_document(host) for host in self.hosts],
             "disasters": [as_cause(disaster) for disaster in self.disasters],
             "unlisted": [as_cause(problem) for problem in self.unlisted],
             **{key: probes[key].summary_document(health) if health else None for key, health in self.healths.items()},
@@ -127,7 +129,7 @@ class ClusterStatus:
         }
 
 
-def works(host: HostStatus) -> bool:
+def is_host_working(host: HostStatus) -> bool:
     """Whether each service of a host does its work and could start again, and no certificate has expired."""
     return (
         not host.failure
@@ -147,7 +149,7 @@ def _cannot_run_some_apps(host: HostStatus) -> bool:
     return isinstance(agent, AgentState) and (bool(agent.set_aside) or agent.docker_stopped)
 
 
-def _document(host: HostStatus) -> dict[str, Any]:
+def _make_host_document(host: HostStatus) -> dict[str, Any]:
     standing_documents: dict[str, Any] = {}
     for component in COMPONENTS:
         standing = host.standings.get(component.role)
@@ -166,15 +168,15 @@ def _document(host: HostStatus) -> dict[str, Any]:
     }
 
 
-def gather(run: Run) -> ClusterStatus:
+def gather_status(run: Run) -> ClusterStatus:
     """Query the hosts of a run, with one round trip each, and return the cluster's status.
 
     A host that cannot be reached gets a status that has only its failure.
     """
     cluster = run.cluster
 
-    def body(host: Host) -> str:
-        host_components = components.of(host)
+    def build_program(host: Host) -> str:
+        host_components = components.list_components(host)
         variables = {
             "services": " ".join(f"{component.service} {component.log(cluster)}" for component in host_components),
             "release": CURRENT,
@@ -182,27 +184,31 @@ def gather(run: Run) -> ClusterStatus:
             "prefix": cluster.mesos.prefix,
         }
         questions = [component.probe.ask(cluster, host) for component in host_components]
-        questions += [interpreter.question(), certificate_expiry.question(cluster), control_machine.question(cluster)]
-        common_script = disks.question(cluster, host) + script("inspection/status.sh", variables)
-        return unindented(without_comments("".join((common_script, *questions))))
+        questions += [
+            interpreter.build_python_check(),
+            certificate_expiry.build_certificate_query(cluster),
+            control_machine.build_ca_query(cluster),
+        ]
+        common_script = disks.build_query(cluster, host) + render_script("inspection/status.sh", variables)
+        return without_indentation(without_comments("".join((common_script, *questions))))
 
-    answers = ask(run, "status", body)
+    answers = ask(run, "status", build_program)
     hosts = tuple(
-        read(answers[host.name], host, run.mask)
+        parse_host_status(answers[host.name], host, run.mask)
         if host.name in answers
         else HostStatus(host=host.name, failure=run.report.hosts[host.name].failure)
         for host in run.hosts
     )
     for host in hosts:
-        certificate_ends.note(host.host, host.certificates)
+        certificate_ends.record_expiries(host.host, host.certificates)
 
     probes = [component.probe for component in COMPONENTS if component.probe.summary_key]
     healths = {probe.summary_key: probe.judge(cluster, hosts) for probe in probes}
     return ClusterStatus(
         hosts=hosts,
         healths=healths,
-        out_of_date=control_machine.out_of_date(cluster, answers),
-        unlisted=tuple(unlisted.problems(cluster, answers)),
+        out_of_date=control_machine.check_up_to_date(cluster, answers),
+        unlisted=tuple(unlisted.find_problems(cluster, answers)),
     )
 
 
@@ -222,7 +228,7 @@ def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
     return replace(status, disasters=disasters.diagnose(run.cluster, run.facts, run.report.failures))
 
 
-def once_settled(fetch_status: Callable[[], ClusterStatus]) -> ClusterStatus:
+def wait_until_settled(fetch_status: Callable[[], ClusterStatus]) -> ClusterStatus:
     """Call `fetch_status` until waiting can no longer improve the status of a cluster that has just started.
 
     Returns the last status. Waiting helps in two cases. A new Marathon leader subscribes to the master a moment after
@@ -230,20 +236,20 @@ def once_settled(fetch_status: Callable[[], ClusterStatus]) -> ClusterStatus:
     """
     saw_election = False
 
-    def status_if_settled() -> ClusterStatus | None:
+    def get_status_if_settled() -> ClusterStatus | None:
         nonlocal saw_election
         status = fetch_status()
         saw_election = saw_election or _is_electing(status)
         is_recovering = saw_election and _runs_a_master(status) and not status.is_working
         return status if status.disasters or not (status.trouble or is_recovering) else None
 
-    return wait_until(status_if_settled, timeout=READY_TIMEOUT, interval=1) or fetch_status()
+    return wait_until(get_status_if_settled, timeout=READY_TIMEOUT, interval=1) or fetch_status()
 
 
 def _is_electing(status: ClusterStatus) -> bool:
     """Whether the masters or the Marathons have no leader at the moment."""
     healths = status.healths.values()
-    return any(isinstance(health, Masters | Marathons) and not health.leaders for health in healths)
+    return any(isinstance(health, Masters | MarathonHealth) and not health.leaders for health in healths)
 
 
 def _runs_a_master(status: ClusterStatus) -> bool:
@@ -252,36 +258,38 @@ def _runs_a_master(status: ClusterStatus) -> bool:
     return any(service.name == MASTER and service.state in ("active", "activating") for service in services)
 
 
-def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) -> HostStatus:
+def parse_host_status(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) -> HostStatus:
     """Parse a host's answer into its status, including its problems. `mask` hides secrets in the services' messages."""
     uptime = float(answer.first("uptime") or 0)
     host_status = HostStatus(
         host=host.name,
-        services=tuple(_state(name, fields, uptime) for name, fields in answer.pairs("unit")),
-        standings={component.role: component.probe.read(answer) for component in components.of(host)},
+        services=tuple(_parse_service_state(name, fields, uptime) for name, fields in answer.pairs("unit")),
+        standings={component.role: component.probe.read(answer) for component in components.list_components(host)},
         release=answer.first("release"),
         version=answer.first("version"),
         former_version=(answer.first("former") or UNKNOWN_VERSION) if answer.all("former") else "",
         upgrading=bool(answer.first("upgrading")),
         awaiting_restart=tuple(answer.all("awaiting_restart")),
-        disks=disks.read(answer),
-        certificates=certificate_expiry.read(answer.all("certificates")),
+        disks=disks.parse_answer(answer),
+        certificates=certificate_expiry.parse_certificate_answers(answer.all("certificates")),
     )
 
-    problems = (replace(problem, hosts=(host.name,)) for problem in _problems(answer, host_status, mask))
+    problems = (replace(problem, hosts=(host.name,)) for problem in _find_host_problems(answer, host_status, mask))
     return replace(host_status, problems=tuple(problems))
 
 
-def _problems(answer: PrintedValues, host_status: HostStatus, mask: Callable[[str], str]) -> Iterator[Problem]:
+def _find_host_problems(
+    answer: PrintedValues, host_status: HostStatus, mask: Callable[[str], str]
+) -> Iterator[Problem]:
     """Yield the problems that a host's answer shows. The caller fills in the host's name.
 
     These are full disks, a replaced Python, each component's own problems, a stopped Docker, and services that are
     suspended or keep exiting.
     """
-    yield from disks.full(host_status.disks)
+    yield from disks.find_full_disks(host_status.disks)
 
     if python := answer.first("python_replaced"):
-        yield interpreter.failure(python)
+        yield interpreter.describe_replaced_python(python)
         # That is why the services exit, so the other problems would be symptoms.
         return
 
@@ -292,7 +300,7 @@ def _problems(answer: PrintedValues, host_status: HostStatus, mask: Callable[[st
     agent = host_status.standings.get(Role.AGENT)
     if isinstance(agent, AgentState) and agent.docker_stopped:
         message = "Docker is not running, so no app with an image starts here"
-        yield Problem(DOCKER_STOPPED, (), message, start_docker([host_status.host]))
+        yield Problem(DOCKER_STOPPED, (), message, suggest_starting_docker([host_status.host]))
 
     for service in answer.all("stopped"):
         message = f"service {service}: its process was stopped by a signal (SIGSTOP), although it appears to be running"
@@ -306,15 +314,17 @@ def _problems(answer: PrintedValues, host_status: HostStatus, mask: Callable[[st
         if standing and standing.state.works:
             # It exited a moment ago, but has been restarted and works now.
             continue
-        yield _exiting(host_status.host, service, [mask(line) for name, line in complaints if name == service])
+        yield _explain_exiting_service(
+            host_status.host, service, [mask(line) for name, line in complaints if name == service]
+        )
 
 
-def _exiting(host: str, service: str, log: Sequence[str]) -> Problem:
+def _explain_exiting_service(host: str, service: str, log: Sequence[str]) -> Problem:
     """Return the problem of a service that keeps exiting, with a reason from its last `log` lines.
 
     Apache's programs report their reasons only in their logs.
     """
-    error = why_exiting(host, service, log)
+    error = make_crash_loop_error(host, service, log)
     problem = Problem(error.cause, (), error.what, error.fix or "", title="service keeps exiting")
 
     if error.cause == NO_SPACE:
@@ -327,7 +337,7 @@ def _exiting(host: str, service: str, log: Sequence[str]) -> Problem:
     return problem
 
 
-def _state(name: str, text: str, uptime: float) -> ServiceState:
+def _parse_service_state(name: str, text: str, uptime: float) -> ServiceState:
     """Parse the output of `systemctl show` for a service. `uptime` is the host's, in seconds."""
     fields = dict(part.split("=", 1) for part in text.split() if "=" in part)
     if fields.get("LoadState") != "loaded":

@@ -9,18 +9,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from mesosctl.problems import Problem, merged
+from mesosctl.problems import Problem, merge_problems
 from mesosctl.tasks.status import HostStatus
 
 ID = "unfinished-upgrade"
 FINISH = "unless it is still running, run the interrupted command again: mesosctl upgrade, bootstrap or rollback"
 
 
-def problems(hosts: Sequence[HostStatus]) -> list[Problem]:
-    return merged(Problem(ID, (name,), text, FINISH, title="unfinished upgrade") for name, text in _left_behind(hosts))
+def find_problems(hosts: Sequence[HostStatus]) -> list[Problem]:
+    return merge_problems(
+        Problem(ID, (name,), text, FINISH, title="unfinished upgrade") for name, text in _find_unfinished_hosts(hosts)
+    )
 
 
-def _left_behind(hosts: Sequence[HostStatus]) -> Iterator[tuple[str, str]]:
+def _find_unfinished_hosts(hosts: Sequence[HostStatus]) -> Iterator[tuple[str, str]]:
     """Yield the name of each host on which the upgrade is unfinished, with the reason.
 
     Either its services have not restarted yet, or it still has a version that the upgrade has replaced on other hosts.

@@ -9,34 +9,34 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.facts.identity import addresses_in
+from mesosctl.facts.identity import parse_server_addresses
 from mesosctl.model import Cluster, Role
 from mesosctl.model.record import read_cached
 from mesosctl.model.state import ClusterState
 from mesosctl.problems import Problem
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos.flags import master_flags
-from mesosctl.tasks.mesos.master import unpacked_agents
+from mesosctl.tasks.mesos.master import unpack_agents
 
 
-def problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Iterator[Problem]:
+def find_problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Iterator[Problem]:
     """Yield a problem for each such host. `answers` has each host's output of the status program, by host name."""
     listed_names = {alias for host in cluster.hosts for alias in host.aliases}
     listed_names.update(master_flags(cluster, host)["hostname"] for host in cluster.with_role(Role.MASTER))
     listed_names.update(agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT))
 
-    leaders = {address for answer in answers.values() for address in addresses_in(answer.first("follows"))}
+    leaders = {address for answer in answers.values() for address in parse_server_addresses(answer.first("follows"))}
     for address in sorted(leaders - listed_names):
-        yield _problem(cluster, [address], "the leading master")
+        yield _make_problem(cluster, [address], "the leading master")
 
     for answer in answers.values():
-        for agent in unpacked_agents(answer.first("slaves")):
-            aliases = [str(agent.get("hostname")), *addresses_in(str(agent.get("pid", "")))]
+        for agent in unpack_agents(answer.first("slaves")):
+            aliases = [str(agent.get("hostname")), *parse_server_addresses(str(agent.get("pid", "")))]
             if agent.get("active", True) and listed_names.isdisjoint(aliases):
-                yield _problem(cluster, aliases, "a registered agent")
+                yield _make_problem(cluster, aliases, "a registered agent")
 
 
-def _problem(cluster: Cluster, aliases: list[str], what: str) -> Problem:
+def _make_problem(cluster: Cluster, aliases: list[str], what: str) -> Problem:
     """Return the problem for an unlisted host that is known by `aliases`. `what` says which role it plays.
 
     If the cached record has the host as a member, its name from there is used.

@@ -23,9 +23,9 @@ from mesosctl.support.text import SHOWN
 from mesosctl.tasks.common import agent_hostname, set_aside
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.marathon import secret_keys
-from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, start_docker
+from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, suggest_starting_docker
 from mesosctl.tasks.mesos.master import Masters, MasterState
-from mesosctl.tasks.ports import calls
+from mesosctl.tasks.ports import list_outgoing_connections
 
 JOB_BLOCKED = "job-blocked"
 
@@ -42,13 +42,13 @@ fault.
 """
 
 
-def drained(status: ClusterStatus) -> tuple[str, ...]:
+def list_drained_agents(status: ClusterStatus) -> tuple[str, ...]:
     """Return the agents that are drained or being drained."""
     masters = status.healths.get("masters")
     return (*masters.drained, *masters.draining) if isinstance(masters, Masters) else ()
 
 
-def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
+def find_awaited_agents(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
     """Yield causes for apps that wait for an agent which is drained, or is no longer in the inventory.
 
     An app may wait because its volume is on that agent, or because it fits nowhere else while an agent is drained.
@@ -59,20 +59,22 @@ def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
 
     for host in sorted({host for app in awaiting_volume for host in app.hosts}):
         apps = [app for app in awaiting_volume if host in app.hosts]
-        if host in drained(status):
-            yield _of_apps(
+        if host in list_drained_agents(status):
+            yield _make_app_cause(
                 "drained-volume", "a drained agent holds a volume", (host,), apps, f"mesosctl undrain {host}"
             )
         elif host not in agents:
-            fix = f"if the host still has its data, add it to the inventory again; {_give_up(apps[0])}"
-            yield _of_apps("lost-volume", "a volume is outside the cluster", (host,), apps, fix)
+            fix = f"if the host still has its data, add it to the inventory again; {_explain_giving_up_volume(apps[0])}"
+            yield _make_app_cause("lost-volume", "a volume is outside the cluster", (host,), apps, fix)
 
-    if awaiting_room and (hosts := drained(status)):
+    if awaiting_room and (hosts := list_drained_agents(status)):
         fix = f"if the maintenance is over: {'; '.join(f'mesosctl undrain {host}' for host in hosts[:SHOWN])}"
-        yield _of_apps("drained", "apps wait while an agent is drained", hosts, awaiting_room, fix)
+        yield _make_app_cause("drained", "apps wait while an agent is drained", hosts, awaiting_room, fix)
 
 
-def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> Iterator[Problem]:
+def find_stopped_docker_engines(
+    cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus
+) -> Iterator[Problem]:
     """Yield a cause for agents that accept Docker tasks while their engine is stopped. The probes do not notice that.
 
     An engine that mesosctl does not manage may be stopped on purpose, so it counts only once an app fails or waits
@@ -90,10 +92,12 @@ def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatu
 
     if hosts:
         evidence = "no app with an image starts there"
-        yield Problem(DOCKER_STOPPED, tuple(hosts), evidence, start_docker(hosts), title="Docker is not running")
+        yield Problem(
+            DOCKER_STOPPED, tuple(hosts), evidence, suggest_starting_docker(hosts), title="Docker is not running"
+        )
 
 
-def of_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iterator[Problem]:
+def find_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iterator[Problem]:
     """Yield a cause for agents that the master cannot reach, but whose tasks Marathon still counts.
 
     The hosts in `explained` already have another cause, and are left out.
@@ -102,10 +106,12 @@ def of_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iter
     names = (name for state in states if isinstance(state, MasterState) for name in state.cut_off)
     if hosts := tuple(name for name in dict.fromkeys(names) if name not in explained):
         evidence = "it is not connected to the master, so its tasks can be neither seen nor stopped"
-        yield Problem("cut-off", hosts, evidence, _reconnect(hosts[0]), title="tasks on an agent that is cut off")
+        yield Problem(
+            "cut-off", hosts, evidence, _explain_reconnecting(hosts[0]), title="tasks on an agent that is cut off"
+        )
 
 
-def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collection[str] = ()) -> Iterator[Problem]:
+def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collection[str] = ()) -> Iterator[Problem]:
     """Yield causes for correctly defined apps that cannot run, one for each reason that Marathon gives.
 
     This is for a cluster in which nothing else seems wrong. `crowded_out` has the ids of the apps that lack resources
@@ -125,32 +131,32 @@ def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collecti
         hosts = tuple(sorted({host for app in apps for host in app.hosts}))
         match cause:
             case "volume":
-                fix = f"`mesosctl volume list` shows whether the agent has it in its trash; {_give_up(apps[0])}"
-                yield _of_apps("missing-volume", "an agent does not offer a volume", hosts, apps, fix)
+                fix = f"`mesosctl volume list` shows whether the agent has it in its trash; {_explain_giving_up_volume(apps[0])}"
+                yield _make_app_cause("missing-volume", "an agent does not offer a volume", hosts, apps, fix)
             case "unreachable":
-                fix = _reconnect(hosts[0] if hosts else "HOST")
-                yield _of_apps("cut-off", "tasks on an agent that is cut off", hosts, apps, fix)
+                fix = _explain_reconnecting(hosts[0] if hosts else "HOST")
+                yield _make_app_cause("cut-off", "tasks on an agent that is cut off", hosts, apps, fix)
             case "secret":
                 fix = "set marathon.secrets to true in the inventory, then run: mesosctl bootstrap"
-                yield _of_apps("secrets-off", "apps need secrets, which are turned off", hosts, apps, fix)
+                yield _make_app_cause("secrets-off", "apps need secrets, which are turned off", hosts, apps, fix)
             case "held":
                 fix = "wait for that command; if it was interrupted, run it again"
-                yield _of_apps("held", "an instance is held stopped", hosts, apps, fix)
+                yield _make_app_cause("held", "an instance is held stopped", hosts, apps, fix)
             case "no-offers":
                 fix = "add an agent, or scale other apps down"
-                yield _of_apps("full", "all agents are full", hosts, apps, fix)
+                yield _make_app_cause("full", "all agents are full", hosts, apps, fix)
             case "resources":
                 fix = "add an agent, or scale other apps down"
-                yield _of_apps("full", "the agents that are large enough are full", hosts, apps, fix)
+                yield _make_app_cause("full", "the agents that are large enough are full", hosts, apps, fix)
             case _:
                 fix = f"mesosctl app show {apps[0].id}"
-                yield _of_apps("apps-stuck", "correct apps cannot work", hosts, apps, fix)
+                yield _make_app_cause("apps-stuck", "correct apps cannot work", hosts, apps, fix)
 
 
-def of_standstills(status: ClusterStatus) -> Iterator[Problem]:
+def find_held_apps_and_jobs(status: ClusterStatus) -> Iterator[Problem]:
     """Yield causes for the apps and jobs that will not run again until somebody acts. `status` shows these too."""
     if apps := status.held_apps:
-        evidence = _first_lines([f"{app.id}: {app.message}" for app in apps])
+        evidence = _join_first_lines([f"{app.id}: {app.message}" for app in apps])
         fix = "wait for the restore; if it was interrupted, run the same command again"
         ids = tuple(app.id for app in apps)
         yield Problem("held", (), evidence, fix, title="a restore holds apps stopped", apps=ids)
@@ -161,10 +167,10 @@ def of_standstills(status: ClusterStatus) -> Iterator[Problem]:
         fix = f"bring the host back; or, if the run cannot still be working there, stop it: mesosctl api -X POST {stop}"
         hosts = tuple(dict.fromkeys(job.host for job in jobs))
         ids = tuple(job.id for job in jobs)
-        yield Problem(JOB_BLOCKED, hosts, _first_lines(lines), fix, title="jobs miss their runs", apps=ids)
+        yield Problem(JOB_BLOCKED, hosts, _join_first_lines(lines), fix, title="jobs miss their runs", apps=ids)
 
 
-def _give_up(app: Diagnosis) -> str:
+def _explain_giving_up_volume(app: Diagnosis) -> str:
     """Return the end of a fix, beginning with "or", that says how to restart an app on an empty volume."""
     if app.kind == "pod" or not app.hosts:
         return f"or destroy {app.id} and run it again, with empty volumes"
@@ -172,14 +178,14 @@ def _give_up(app: Diagnosis) -> str:
     return f"or give the volume up, and start on an empty one: mesosctl api -X DELETE '{request}'"
 
 
-def _reconnect(host: str) -> str:
+def _explain_reconnecting(host: str) -> str:
     return (
         "put the host into the inventory if it is missing, and run mesosctl bootstrap; if it is permanently lost, "
         f"then: mesosctl remove {host} --force"
     )
 
 
-def of_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
+def summarize_failed_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
     """Yield one cause for each way in which probes have failed: the launch, the log or the port."""
     failed: dict[ProbeVerdict, list[AgentProbe]] = {}
     for probe in probes:
@@ -217,7 +223,7 @@ def repeats_probes(cause: Problem, cluster: Cluster, facts: Mapping[str, Facts],
 
     blocked = {probe.host for probe in probes if probe.verdict is ProbeVerdict.PORT}
     for name in cause.hosts:
-        for other, port in calls(cluster, cluster.host(name)):
+        for other, port in list_outgoing_connections(cluster, cluster.host(name)):
             outcome = facts[name].port_probes.get((other.address, port.number), "open")
             # `port.last` is set for the range of the tasks' ports. Nothing has to listen on its first port, so a
             # refused connection is not a fault there.
@@ -227,16 +233,16 @@ def repeats_probes(cause: Problem, cluster: Cluster, facts: Mapping[str, Facts],
     return bool(blocked)
 
 
-def of_authority(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
+def find_expiring_ca(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
     """Yield a cause if the cluster's certificate authority has expired, or is about to."""
-    for notice in status.expiry_notices(cluster):
+    for notice in status.list_expiry_notices(cluster):
         if notice.id == "authority" and notice.severity is Severity.ERROR:
             yield replace(notice, title="expired certificate authority")
         elif notice.id == "authority" and AUTHORITY in status.in_last_days:
             yield replace(notice, title=ENDS_SOON)
 
 
-def of_acme(status: ClusterStatus) -> Iterator[Problem]:
+def find_failed_acme_orders(status: ClusterStatus) -> Iterator[Problem]:
     """Yield causes for the ingress' failed certificate orders. Failures with the same fix share a cause."""
     by_fix: dict[str, list[tuple[str, str]]] = {}
     for host in status.hosts:
@@ -250,18 +256,18 @@ def of_acme(status: ClusterStatus) -> Iterator[Problem]:
         yield Problem(acme.CAUSE, hosts, evidence, fix, title="failed certificate orders")
 
 
-def of_set_aside(status: ClusterStatus) -> Iterator[Problem]:
+def find_set_aside_items(status: ClusterStatus) -> Iterator[Problem]:
     """Return the problems about stored apps, volumes or other items that a server could not use, and has set aside."""
     return (problem for host in status.hosts for problem in host.problems if problem.id == set_aside.CAUSE)
 
 
-def _of_apps(id: str, title: str, hosts: tuple[str, ...], apps: Sequence[Diagnosis], fix: str) -> Problem:
+def _make_app_cause(id: str, title: str, hosts: tuple[str, ...], apps: Sequence[Diagnosis], fix: str) -> Problem:
     """Return a cause whose evidence is Marathon's diagnosis of these apps."""
-    evidence = _first_lines([f"{app.id} is {app.status}: {app.message}" for app in apps])
+    evidence = _join_first_lines([f"{app.id} is {app.status}: {app.message}" for app in apps])
     return Problem(id, hosts, evidence, fix, title=title, apps=tuple(app.id for app in apps))
 
 
-def _first_lines(lines: Sequence[str]) -> str:
+def _join_first_lines(lines: Sequence[str]) -> str:
     """Join the first few lines, and say how many more there are."""
     more = [f"and {len(lines) - SHOWN} more"] if len(lines) > SHOWN else []
     return "\n".join([*lines[:SHOWN], *more])

@@ -22,9 +22,9 @@ from mesosctl.model import DeclaredCluster, Host, Keys, Mesos, NoProxy, Proxy, R
 from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
-from mesosctl.model.state import ClusterState, namesakes, route
+from mesosctl.model.state import ClusterState, format_route, list_folders_named
 from mesosctl.settings.reader import ANY, SettingsReader
-from mesosctl.settings.references import named_file
+from mesosctl.settings.references import register_file
 from mesosctl.support.text import read_text
 from mesosctl.tasks.sections.ingress import Ingress
 
@@ -34,7 +34,7 @@ HOST = "{host}"
 _OPERATORS = ("mesos", "authentication", "operators")
 
 
-def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> DeclaredCluster:
+def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader) -> DeclaredCluster:
     """Return the cluster that the valid `values` of the inventory at `path` describe.
 
     The cluster is built even if some values are missing, so that the later checks can examine the rest. If `reader` has
@@ -42,44 +42,44 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Decl
     """
     values = dict(values)
     has_lists = spec_lists.are_used(reader)
-    declared = _declared_hosts(values, reader)
-    name = values.pop("name", None) or _provisional_name(path, declared)
+    declared = _pop_declared_hosts(values, reader)
+    name = values.pop("name", None) or _derive_cluster_name(path, declared)
     ssh = values.pop("ssh", Ssh())
-    zookeeper_ids = _provisional_ids(declared) if has_lists else _zookeeper_ids(declared, reader)
+    zookeeper_ids = _number_zookeeper_servers(declared) if has_lists else _read_zookeeper_ids(declared, reader)
 
     # Find the cluster's state folder on this machine.
-    folder = _folder(name, path, ssh, declared)
+    folder = _find_state_folder(name, path, ssh, declared)
     _check_format(ClusterState(folder), reader)
-    known_hosts = _known_hosts(folder, reader)
+    known_hosts = _load_known_hosts(folder, reader)
 
     # Build the hosts.
     hosts = tuple(
-        _host(key, host_values, _login(ssh, host_values, reader), zookeeper_ids.get(key))
+        _build_host(key, host_values, _merge_ssh_settings(ssh, host_values, reader), zookeeper_ids.get(key))
         for key, host_values in declared.items()
     )
     hosts = _with_stored_keys(hosts, known_hosts)
     # Hosts behind one gateway get new entries, and the host keys from the cluster record are stored under those.
-    hosts = _with_stored_keys(gateways.told_apart(hosts), known_hosts)
-    hosts = host_settings.applied(hosts, declared, values.pop(host_settings.KEY, {}), reader)
+    hosts = _with_stored_keys(gateways.separate_forwarded_hosts(hosts), known_hosts)
+    hosts = host_settings.apply_to_hosts(hosts, declared, values.pop(host_settings.KEY, {}), reader)
     # The addresses that earlier runs have learned must be applied before certificates are compared.
     hosts = learned.apply_addresses(hosts, learned.read(ClusterState(folder)).places)
-    hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
+    hosts = _load_certificates(hosts, values.get("mesos", Mesos()).tls, reader)
 
     # Fill in the values that depend on other keys.
-    if isinstance(values.get("distribution"), Clusterd) and not reader.given(("mesos", "prefix")):
+    if isinstance(values.get("distribution"), Clusterd) and not reader.has_value(("mesos", "prefix")):
         values["mesos"] = replace(values.get("mesos", Mesos()), prefix=Clusterd.PREFIX)
     if "no_proxy" in values:
-        values["proxy"] = _with_exceptions(values.get("proxy", Proxy()), values.pop("no_proxy"), reader)
+        values["proxy"] = _apply_top_level_no_proxy(values.get("proxy", Proxy()), values.pop("no_proxy"), reader)
     omits_edition = has_lists and "defaults" not in values
     if omits_edition:
-        values["defaults"] = _cached_edition(ClusterState(folder))
+        values["defaults"] = _read_cached_edition(ClusterState(folder))
 
     component_settings = [values.pop(role, None) or section.model() for role, section in OWN.items()]
     cluster = DeclaredCluster(
         name=name,
         origins=Origins(
             has_lists=has_lists,
-            is_unnamed=not reader.given(("name",)),
+            is_unnamed=not reader.has_value(("name",)),
             omits_selinux="selinux" not in values,
             omits_edition=omits_edition,
         ),
@@ -87,18 +87,18 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Decl
         hosts=hosts,
         path=path.absolute(),
         state_dir=folder,
-        keys=_keys(ClusterState(folder), reader),
-        mesos=_mesos(values.pop("mesos", Mesos()), name, hosts, reader),
+        keys=_load_ssh_keys(ClusterState(folder), reader),
+        mesos=_complete_mesos_settings(values.pop("mesos", Mesos()), name, hosts, reader),
         **values,
     )
 
     # Apply the defaults that depend on the cluster as a whole.
-    cluster = _with_names(editions.without_unsupported_ingress(editions.with_first_edition(cluster, reader)))
-    cluster = _secured(cluster, reader) if cluster.secure else cluster
-    return editions.in_edition(cluster, cluster.defaults) if cluster.defaults else cluster
+    cluster = _enable_dns_names(editions.without_unsupported_ingress(editions.with_first_edition(cluster, reader)))
+    cluster = _apply_security(cluster, reader) if cluster.secure else cluster
+    return editions.apply_edition(cluster, cluster.defaults) if cluster.defaults else cluster
 
 
-def _cached_edition(state: ClusterState) -> int:
+def _read_cached_edition(state: ClusterState) -> int:
     """Return the edition of the defaults that this machine last saw on the servers, or the first edition if it saw
     none.
 
@@ -112,7 +112,7 @@ def _cached_edition(state: ClusterState) -> int:
     return min(record.edition, editions.LATEST) if record else editions.FIRST
 
 
-def _declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mapping[str, dict[str, Any]]:
+def _pop_declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mapping[str, dict[str, Any]]:
     """Remove the hosts from `values`, and return the values of each host by its name.
 
     An inventory gives its hosts either as a mapping `hosts`, or as one list for each role. Using both is an error.
@@ -120,7 +120,7 @@ def _declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mapping[s
     by_name: Mapping[str, dict[str, Any]] = values.pop("hosts", {})
     if not spec_lists.are_used(reader):
         return by_name
-    if not reader.given(("hosts",)):
+    if not reader.has_value(("hosts",)):
         # Imported only when needed, because every command loads this module.
         from mesosctl.inventory import lists
 
@@ -134,52 +134,52 @@ def _declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mapping[s
     return by_name
 
 
-def _provisional_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> str:
+def _derive_cluster_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> str:
     """Return a name for a cluster whose inventory has none, derived from the file's path and the masters."""
     # Imported only when needed, because it loads OpenSSL.
-    from mesosctl.inventory.unnamed import provisional_name
+    from mesosctl.inventory.unnamed import derive_provisional_name
 
     masters = (
         host_values.get("address", name)
         for name, host_values in declared.items()
         if Role.MASTER in host_values.get("roles", ())
     )
-    return provisional_name(path, masters)
+    return derive_provisional_name(path, masters)
 
 
-def _folder(name: str, path: Path, shared: Ssh, declared: Mapping[str, dict[str, Any]]) -> Path:
+def _find_state_folder(name: str, path: Path, shared: Ssh, declared: Mapping[str, dict[str, Any]]) -> Path:
     """Return the folder in which this machine keeps the cluster's state.
 
     If several clusters have this name, choose the folder that knows most of the inventory's hosts. `shared` has the SSH
     settings for all hosts.
     """
-    first, *others = namesakes(name)
+    first, *others = list_folders_named(name)
     if not others:
         return first.folder
-    from mesosctl.model.record import likeliest_folder
+    from mesosctl.model.record import find_likeliest_folder
 
     routes: set[str] = set()
     for host, host_values in declared.items():
         ssh = replace(shared, **host_values.get("ssh", {}))
-        routes.add(route(host_values.get("address", host), ssh.address, ssh.jump))
-    return likeliest_folder(name, routes, path).folder
+        routes.add(format_route(host_values.get("address", host), ssh.address, ssh.jump))
+    return find_likeliest_folder(name, routes, path).folder
 
 
-def _with_exceptions(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) -> Proxy:
+def _apply_top_level_no_proxy(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) -> Proxy:
     """Return the proxy settings with the top-level key `no_proxy`, which is another way to write `proxy.no_proxy`.
 
     The reader is told that the nested keys are at the lines of the top-level ones, so that later errors point there.
     """
-    if reader.given(("proxy", "no_proxy")):
+    if reader.has_value(("proxy", "no_proxy")):
         reader.complain(("no_proxy",), "`no_proxy` and `proxy.no_proxy` mean the same; remove one")
-    reader.place(("proxy", "no_proxy"), reader.where(("no_proxy",)))
+    reader.record_position(("proxy", "no_proxy"), reader.find_position(("no_proxy",)))
     for key in ("hosts", "domains", "cidrs", "nodes"):
-        if reader.given(("no_proxy", key)):
-            reader.place(("proxy", "no_proxy", key), reader.where(("no_proxy", key)))
+        if reader.has_value(("no_proxy", key)):
+            reader.record_position(("proxy", "no_proxy", key), reader.find_position(("no_proxy", key)))
     return replace(proxy, no_proxy=no_proxy)
 
 
-def _with_names(cluster: DeclaredCluster) -> DeclaredCluster:
+def _enable_dns_names(cluster: DeclaredCluster) -> DeclaredCluster:
     """Return the cluster with DNS names turned on for its hosts, if they are enabled and the distribution supports
     them.
     """
@@ -188,7 +188,7 @@ def _with_names(cluster: DeclaredCluster) -> DeclaredCluster:
     return replace(cluster, hosts=tuple(replace(host, with_names=True) for host in cluster.hosts))
 
 
-def _secured(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
+def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
     """Return a cluster that has `secure: true` with its certificates, passwords and users.
 
     The stored ones are used, and new ones are generated for whatever has none. After an error, the cluster is returned
@@ -196,7 +196,7 @@ def _secured(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluste
     """
     # Imported only when needed, because they load OpenSSL.
     from mesosctl.security import users, vault
-    from mesosctl.security.secured import secured
+    from mesosctl.security.secured import apply_vault
 
     if cluster.mesos.tls:
         reader.complain(
@@ -208,7 +208,7 @@ def _secured(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluste
         )
         return cluster
 
-    if not reader.given(_OPERATORS):
+    if not reader.has_value(_OPERATORS):
         cluster = replace(cluster, mesos=_with_operators(cluster.mesos, "all"))
     if not cluster.hosts or any(host.roles == frozenset() for host in cluster.hosts):
         return cluster
@@ -219,7 +219,7 @@ def _secured(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluste
     except MesosctlError as error:
         reader.complain(("secure",), error.what, expected=error.fix or "")
         return cluster
-    return secured(cluster, vault.add_missing_secrets(stored, cluster, cluster.settings(Ingress).domains))
+    return apply_vault(cluster, vault.add_missing_secrets(stored, cluster, cluster.settings(Ingress).domains))
 
 
 def _with_operators(mesos: Mesos, who: str) -> Mesos:
@@ -228,19 +228,19 @@ def _with_operators(mesos: Mesos, who: str) -> Mesos:
     return replace(mesos, authentication=replace(authentication, operators=who)) if authentication else mesos
 
 
-def _login(shared: Ssh, host_values: dict[str, Any], reader: SettingsReader) -> Ssh:
+def _merge_ssh_settings(shared: Ssh, host_values: dict[str, Any], reader: SettingsReader) -> Ssh:
     """Return a host's SSH settings, which are the `shared` ones with the host's own laid over them.
 
     A user other than root uses sudo, unless the inventory says otherwise.
     """
     overrides = host_values.get("ssh", {})
     ssh = replace(shared, **overrides)
-    if "sudo" in overrides or reader.given(("ssh", "sudo")):
+    if "sudo" in overrides or reader.has_value(("ssh", "sudo")):
         return ssh
     return replace(ssh, sudo=ssh.user != "root")
 
 
-def _host(name: str, host_values: dict[str, Any], ssh: Ssh, zookeeper_id: int | None) -> Host:
+def _build_host(name: str, host_values: dict[str, Any], ssh: Ssh, zookeeper_id: int | None) -> Host:
     return Host(
         name=name,
         address=host_values.get("address", name),
@@ -262,7 +262,7 @@ def _with_stored_keys(hosts: tuple[Host, ...], stored: KnownHosts) -> tuple[Host
     return tuple(map(with_keys, hosts))
 
 
-def _certified(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader) -> tuple[Host, ...]:
+def _load_certificates(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader) -> tuple[Host, ...]:
     """Return the hosts with the certificates and keys that `mesos.tls` names. Only masters, agents and Marathon need
     them.
     """
@@ -271,21 +271,21 @@ def _certified(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader)
     certified = []
     for host in hosts:
         if host.roles & {Role.MASTER, Role.AGENT, Role.MARATHON}:
-            certificate = _pem("certificate", tls.certificate, "-----BEGIN CERTIFICATE-----", host, reader)
-            key = _pem("key", tls.key, "PRIVATE KEY-----", host, reader)
+            certificate = _read_pem("certificate", tls.certificate, "-----BEGIN CERTIFICATE-----", host, reader)
+            key = _read_pem("key", tls.key, "PRIVATE KEY-----", host, reader)
             reference = f"file:{tls.key.replace(HOST, host.name)}"
             host = replace(host, certificate=certificate or "", key=Secret(reference, key))
         certified.append(host)
     return tuple(certified)
 
 
-def _pem(name: str, pattern: str, marker: str, host: Host, reader: SettingsReader) -> str | None:
+def _read_pem(name: str, pattern: str, marker: str, host: Host, reader: SettingsReader) -> str | None:
     """Return the content of a host's PEM file, or None if it cannot be read.
 
     `name` is "certificate" or "key", `pattern` is the path from the inventory, and `marker` is text that the file must
     contain. An unreadable key is reported only if the command needs secrets.
     """
-    path = named_file(pattern.replace(HOST, host.name), reader)
+    path = register_file(pattern.replace(HOST, host.name), reader)
     key_path = ("mesos", "tls", name)
     try:
         content = read_text(path)
@@ -304,14 +304,14 @@ def _pem(name: str, pattern: str, marker: str, host: Host, reader: SettingsReade
     return content
 
 
-def _mesos(mesos: Mesos, name: str, hosts: tuple[Host, ...], reader: SettingsReader) -> Mesos:
+def _complete_mesos_settings(mesos: Mesos, name: str, hosts: tuple[Host, ...], reader: SettingsReader) -> Mesos:
     """Return the Mesos settings with the cluster's name and the masters' quorum, if the inventory does not set them."""
     masters = sum(host.has(Role.MASTER) for host in hosts)
-    quorum = mesos.quorum if reader.given(("mesos", "quorum")) and mesos.quorum else masters // 2 + 1
+    quorum = mesos.quorum if reader.has_value(("mesos", "quorum")) and mesos.quorum else masters // 2 + 1
     return replace(mesos, cluster=mesos.cluster or name, quorum=quorum)
 
 
-def _provisional_ids(declared: Mapping[str, dict[str, Any]]) -> dict[str, int]:
+def _number_zookeeper_servers(declared: Mapping[str, dict[str, Any]]) -> dict[str, int]:
     """Return ZooKeeper ids by host name, in the order of the hosts, as a new ensemble would get them.
 
     A command that connects to the hosts replaces them with the ids that the hosts have recorded.
@@ -320,7 +320,7 @@ def _provisional_ids(declared: Mapping[str, dict[str, Any]]) -> dict[str, int]:
     return {name: number for number, name in enumerate(members, 1)}
 
 
-def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReader) -> dict[str, int]:
+def _read_zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReader) -> dict[str, int]:
     """Return the ZooKeeper id of each host with the role zookeeper, by host name.
 
     Either all these hosts must have a `zookeeper_id`, or none. If none has, they are numbered in order, with a warning.
@@ -336,10 +336,10 @@ def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReade
                 severity=Severity.WARNING,
             )
 
-    if any(reader.given(("hosts", name, "zookeeper_id")) for name in members):
+    if any(reader.has_value(("hosts", name, "zookeeper_id")) for name in members):
         used = set(explicit_ids.values())
         for name in members:
-            if not reader.given(("hosts", name, "zookeeper_id")):
+            if not reader.has_value(("hosts", name, "zookeeper_id")):
                 free = next(number for number in range(1, 257) if number not in used)
                 used.add(free)
                 reader.complain(
@@ -358,7 +358,7 @@ def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReade
             severity=Severity.WARNING,
             expected=f"an explicit zookeeper_id for every host ({numbers}{', …' if len(members) > 5 else ''})",
         )
-    return _provisional_ids(declared)
+    return _number_zookeeper_servers(declared)
 
 
 def _check_format(state: ClusterState, reader: SettingsReader) -> None:
@@ -380,7 +380,7 @@ def _check_format(state: ClusterState, reader: SettingsReader) -> None:
     )
 
 
-def _known_hosts(folder: Path, reader: SettingsReader) -> KnownHosts:
+def _load_known_hosts(folder: Path, reader: SettingsReader) -> KnownHosts:
     try:
         return KnownHosts(ClusterState(folder).known_hosts)
     except OSError as error:
@@ -388,7 +388,7 @@ def _known_hosts(folder: Path, reader: SettingsReader) -> KnownHosts:
         return KnownHosts(Path("/dev/null"))
 
 
-def _keys(state: ClusterState, reader: SettingsReader) -> Keys:
+def _load_ssh_keys(state: ClusterState, reader: SettingsReader) -> Keys:
     """Read the cluster's SSH keys from its state folder. Those that `keys push` has not created yet are empty."""
     texts = {}
     for file in (state.operator_public, state.node_public, state.node_key, state.replaced_keys):

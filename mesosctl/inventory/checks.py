@@ -19,8 +19,8 @@ from mesosctl.inventory import host_settings, ports
 from mesosctl.inventory.editions import LONGEST_TASK_USER
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.distribution import Capability, Clusterd
-from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags, unsupported_flags
-from mesosctl.settings.problem import nearest
+from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, find_unsupported_flags, load_marathon_flags
+from mesosctl.settings.problem import find_closest_match
 from mesosctl.settings.reader import ANY, KeyPath, SettingsReader
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
@@ -49,21 +49,21 @@ _ONE_HOST_FLAGS = ("advertise_ip", "hostname", "ip", "ip6")
 """Flags that must differ from host to host."""
 
 
-def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Run all checks, and report their errors and warnings to the reader."""
     if not cluster.hosts:
         message = "the cluster has no hosts"
         expected = "lists such as `masters: [10.0.0.11]` and `agents: [10.0.0.21]`, or `hosts` with their roles"
-        reader.complain(("hosts",), message, involved=_roles(()), expected=expected)
+        reader.complain(("hosts",), message, involved=_list_role_keys(()), expected=expected)
         return
 
-    _names(cluster, reader)
-    _addresses(cluster, reader)
-    _ssh_addresses(cluster, reader)
-    _ipv6(cluster, reader)
-    _lost_hosts(cluster, reader)
-    _root(cluster, reader)
-    _missing_roles(cluster, reader)
+    _check_host_names(cluster, reader)
+    _check_distinct_addresses(cluster, reader)
+    _check_distinct_ssh_addresses(cluster, reader)
+    _check_ipv6(cluster, reader)
+    _check_lost_hosts(cluster, reader)
+    _check_root_access(cluster, reader)
+    _check_missing_roles(cluster, reader)
 
     # These modules are imported only when needed, because every command reads an inventory and should start quickly.
     if cluster.with_role(Role.INGRESS):
@@ -79,37 +79,37 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
         input_limits.check(cluster, reader)
 
-    _alerts(cluster, reader)
-    _ensemble(cluster, reader)
-    _client_address(cluster, reader)
-    _masters(cluster, reader)
-    _zookeeper_credentials(cluster, reader)
-    _paths(cluster, reader)
-    _system_directories(cluster, reader)
-    _disks(cluster, reader)
+    _check_alerts(cluster, reader)
+    _check_zookeeper_ensemble(cluster, reader)
+    _check_zookeeper_client_address(cluster, reader)
+    _check_master_quorum(cluster, reader)
+    _check_zookeeper_credentials(cluster, reader)
+    _check_paths(cluster, reader)
+    _check_system_directories(cluster, reader)
+    _check_disks(cluster, reader)
     host_settings.check(cluster, reader)
 
-    _flags(cluster, reader)
-    _clusterd(cluster, reader)
-    _marathon_flags(cluster, reader)
-    _unsupported_flags(cluster, reader)
-    for section, flags in _agent_flags(cluster).items():
-        _isolation(cluster, section, flags, reader)
-        _task_variables(cluster, section, flags, reader)
-    _volume_retention(cluster, reader)
-    _task_limits(cluster, reader)
-    _switches_of_the_bundled_runtime(cluster, reader)
+    _check_per_host_flags(cluster, reader)
+    _check_clusterd(cluster, reader)
+    _check_marathon_flags(cluster, reader)
+    _check_ignored_flags(cluster, reader)
+    for section, flags in _collect_agent_flags(cluster).items():
+        _check_isolators(cluster, section, flags, reader)
+        _check_task_variables(cluster, section, flags, reader)
+    _check_volume_retention(cluster, reader)
+    _check_task_limits(cluster, reader)
+    _check_bundled_runtime_options(cluster, reader)
 
-    _marathon_principal(cluster, reader)
-    _authentication(cluster, reader)
-    _group_users(cluster, reader)
-    _separation_of_tasks(cluster, reader)
-    _registry_logins(cluster, reader)
-    _container_proxy(cluster, reader)
+    _check_marathon_principal(cluster, reader)
+    _check_authentication(cluster, reader)
+    _check_group_users(cluster, reader)
+    _check_task_separation(cluster, reader)
+    _check_registry_logins(cluster, reader)
+    _check_container_proxy(cluster, reader)
     ports.check(cluster, reader)
 
 
-def _names(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_host_names(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report hosts whose names differ only in case, and a host whose address is the name of another host."""
     names: dict[str, Host] = {}
     for host in cluster.hosts:
@@ -127,7 +127,7 @@ def _names(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             )
 
 
-def _addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_distinct_addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report hosts with the same address. That is only a warning if their SSH ports differ."""
     seen: dict[str, Host] = {}
     for host in cluster.hosts:
@@ -144,7 +144,7 @@ def _addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         )
 
 
-def _ssh_addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_distinct_ssh_addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report hosts that have different addresses in the cluster, but that SSH would reach at the same address and
     port.
     """
@@ -161,7 +161,7 @@ def _ssh_addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             )
 
 
-def _ipv6(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_ipv6(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     hosts = [host for host in cluster.hosts if ":" in host.address and host.roles & {Role.MASTER, Role.AGENT}]
     if hosts and not cluster.can(Capability.IPV6):
         reader.complain(
@@ -173,7 +173,7 @@ def _ipv6(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         )
 
 
-def _lost_hosts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_lost_hosts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report a current host whose address is listed in `lost_hosts`, which is for former hosts."""
     for host in cluster.hosts:
         if host.entry in cluster.lost_hosts:
@@ -186,7 +186,7 @@ def _lost_hosts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             )
 
 
-def _root(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_root_access(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report a host on which the SSH user cannot become root, and a sudo password that would not be used."""
     for host in cluster.hosts:
         involved = (("ssh", "sudo"), ("hosts", host.name, "ssh", "sudo"), ("ssh", "user"))
@@ -207,7 +207,7 @@ def _root(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             )
 
 
-def _missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report roles that depend on a role which no host has.
 
     Agents and Marathon need a master. Marathon needs ZooKeeper, and so does a cluster with more than one master.
@@ -215,7 +215,7 @@ def _missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     zookeepers, masters, agents, marathons = (
         cluster.with_role(role) for role in (Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON)
     )
-    role_keys = _roles(cluster.hosts)
+    role_keys = _list_role_keys(cluster.hosts)
 
     if not masters:
         for role, hosts in (("agents", agents), ("Marathon", marathons)):
@@ -232,7 +232,7 @@ def _missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             reader.complain(("hosts", marathons[0].name, "roles"), message, involved=role_keys)
 
 
-def _ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_zookeeper_ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report duplicate ZooKeeper ids, and warn of an even number of ZooKeeper servers."""
     members = cluster.with_role(Role.ZOOKEEPER)
     ids: dict[int, Host] = {}
@@ -251,14 +251,14 @@ def _ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         reader.complain(
             ("hosts", members[-1].name, "roles"),
             f"{count} ZooKeeper servers survive the loss of {count // 2 - 1}, as {count - 1} would",
-            involved=_roles(cluster.hosts),
+            involved=_list_role_keys(cluster.hosts),
             severity=Severity.WARNING,
             expected="an odd number of hosts with the role zookeeper"
             + (", unless this is a step between one and three" if count == 2 else ""),
         )
 
 
-def _client_address(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_zookeeper_client_address(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report a `clientPortAddress` at which clients could not reach every ZooKeeper server.
 
     Masters and Marathon connect to each server at its host's address, and the setting is the same for all servers.
@@ -273,13 +273,13 @@ def _client_address(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if len(members) > 1 and not address.is_unspecified:
         message = f"all {len(members)} ZooKeeper servers would listen on {address}"
         expected = "a name that each host resolves to its own address, or none to listen on all"
-        reader.complain(path, message, involved=_roles(cluster.hosts), expected=expected)
+        reader.complain(path, message, involved=_list_role_keys(cluster.hosts), expected=expected)
     elif address.is_loopback and any(host.address != str(address) for host in members):
         message = f"masters and Marathon connect to {members[0].address}, where ZooKeeper would not listen"
-        reader.complain(path, message, involved=_roles(cluster.hosts), severity=Severity.WARNING)
+        reader.complain(path, message, involved=_list_role_keys(cluster.hosts), severity=Severity.WARNING)
 
 
-def _masters(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_master_quorum(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report a quorum that is not a majority of the masters or exceeds their number, and warn of an even number."""
     masters = cluster.with_role(Role.MASTER)
     count, quorum = len(masters), cluster.mesos.quorum
@@ -291,7 +291,7 @@ def _masters(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         reader.complain(
             ("mesos", "quorum"),
             f"a quorum of {quorum} with {count} master{'s' if count > 1 else ''}: {reason}",
-            involved=_roles(cluster.hosts),
+            involved=_list_role_keys(cluster.hosts),
             expected=f"{count // 2 + 1}, or auto",
         )
 
@@ -299,13 +299,13 @@ def _masters(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         reader.complain(
             ("hosts", masters[-1].name, "roles"),
             f"{count} masters survive the loss of {count // 2 - 1}, as {count - 1} would",
-            involved=_roles(cluster.hosts),
+            involved=_list_role_keys(cluster.hosts),
             severity=Severity.WARNING,
             expected="an odd number of hosts with the role master",
         )
 
 
-def _zookeeper_credentials(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_zookeeper_credentials(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     credentials = cluster.zookeeper.credentials
     if credentials is None:
         return
@@ -318,13 +318,13 @@ def _zookeeper_credentials(cluster: DeclaredCluster, reader: SettingsReader) -> 
             )
 
 
-def _work_dirs(cluster: DeclaredCluster) -> dict[KeyPath, str]:
+def _collect_work_dirs(cluster: DeclaredCluster) -> dict[KeyPath, str]:
     """Return the work directories of the agents, by the path of the key that sets each."""
     host_specific = {host.origin("work_dir"): host.work_dir for host in cluster.hosts if host.work_dir}
     return {("mesos", "agent", "work_dir"): cluster.mesos.agent.work_dir, **host_specific}
 
 
-def _agent_flags(cluster: DeclaredCluster) -> dict[KeyPath, dict[str, str]]:
+def _collect_agent_flags(cluster: DeclaredCluster) -> dict[KeyPath, dict[str, str]]:
     """Return the agents' flags, grouped by the path of the inventory section in whose `flags` they are set."""
     sections: dict[KeyPath, dict[str, str]] = {("mesos", "agent"): dict(cluster.mesos.agent.flags)}
     for host in cluster.hosts:
@@ -333,7 +333,7 @@ def _agent_flags(cluster: DeclaredCluster) -> dict[KeyPath, dict[str, str]]:
     return sections
 
 
-def _paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report a work directory or a ZooKeeper path that two services would share, and data that a reboot would erase."""
     master_key = ("mesos", "master", "work_dir")
     for host in cluster.with_role(Role.MASTER):
@@ -341,7 +341,7 @@ def _paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             agent_key = host.origin("work_dir")
             message = "master and agent of one host would share their work_dir"
             reader.complain(
-                agent_key if reader.given(agent_key) else master_key, message, involved=(master_key, agent_key)
+                agent_key if reader.has_value(agent_key) else master_key, message, involved=(master_key, agent_key)
             )
 
     if cluster.mesos.zk_path == cluster.marathon.zk_path and cluster.with_role(Role.MARATHON):
@@ -349,12 +349,12 @@ def _paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         mesos_key = ("mesos", "zk_path")
         message = "Mesos and Marathon would share a path in ZooKeeper"
         reader.complain(
-            marathon_key if reader.given(marathon_key) else mesos_key, message, involved=(marathon_key, mesos_key)
+            marathon_key if reader.has_value(marathon_key) else mesos_key, message, involved=(marathon_key, mesos_key)
         )
 
     for path, directory in (
         (master_key, cluster.mesos.master.work_dir),
-        *_work_dirs(cluster).items(),
+        *_collect_work_dirs(cluster).items(),
         (("zookeeper", "data_dir"), cluster.zookeeper.data_dir),
         (("zookeeper", "data_log_dir"), cluster.zookeeper.data_log_dir or ""),
     ):
@@ -363,21 +363,23 @@ def _paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             reader.complain(path, message, severity=Severity.WARNING, expected="a directory such as /var/lib/…")
 
 
-def _alerts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_alerts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report alerts that no host would send, or that several Alertmanagers would each send."""
     if not cluster.settings(Monitoring).alerts.has_receivers:
         return
     path, senders = ("monitoring", "alerts"), len(cluster.with_role(Role.MONITORING))
     if not senders:
         message = "no alert would be sent, because no host has the role monitoring"
-        reader.complain(path, message, involved=_roles(cluster.hosts), expected="that role on one or two hosts")
+        reader.complain(
+            path, message, involved=_list_role_keys(cluster.hosts), expected="that role on one or two hosts"
+        )
     elif senders > 1 and not (cluster.secure and cluster.hardening.protect_monitoring):
         message = f"each alert will arrive {senders} times, because Alertmanagers talk to each other only with TLS"
         expected = "secure: true, and hardening.protect_monitoring: true"
         reader.complain(path, message, severity=Severity.WARNING, expected=expected)
 
 
-def _service_directories(cluster: DeclaredCluster) -> list[tuple[KeyPath, str, Role]]:
+def _list_service_directories(cluster: DeclaredCluster) -> list[tuple[KeyPath, str, Role]]:
     """Return (key, directory, role) for each directory of a service, except the agents' `work_dir`, which differs by
     host.
     """
@@ -395,14 +397,14 @@ def _service_directories(cluster: DeclaredCluster) -> list[tuple[KeyPath, str, R
     return [(path, directory, role) for path, directory, role in directories if directory]
 
 
-def _disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.mesos.agent.disks or any(host.disks for host in cluster.hosts):
         from mesosctl.inventory import disks
 
-        disks.check(cluster, _service_directories(cluster), (*_SYSTEM, *_SHARED), _VOLATILE, reader)
+        disks.check_disks(cluster, _list_service_directories(cluster), (*_SYSTEM, *_SHARED), _VOLATILE, reader)
 
 
-def _system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report each directory of a service that is set to a directory of the operating system, such as /var.
 
     That is an error only if it cannot work. Otherwise it is a warning, since a service that runs as root can share one.
@@ -410,9 +412,9 @@ def _system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> Non
     # An SSH user other than root needs access to /home.
     has_non_root_user = any(host.ssh.user != "root" for host in cluster.hosts)
     vital = (*_SYSTEM, "/home") if has_non_root_user else _SYSTEM
-    work_dirs = [(path, directory, Role.AGENT) for path, directory in _work_dirs(cluster).items()]
+    work_dirs = [(path, directory, Role.AGENT) for path, directory in _collect_work_dirs(cluster).items()]
 
-    for path, directory, role in (*_service_directories(cluster), *work_dirs):
+    for path, directory, role in (*_list_service_directories(cluster), *work_dirs):
         runs_as_root = cluster.zookeeper.user == "root" if role is Role.ZOOKEEPER else role is not Role.MONITORING
         service = "mesos" if role is Role.AGENT else path[0]
         if directory in (*_SYSTEM, *_SHARED) and cluster.with_role(role):
@@ -426,7 +428,7 @@ def _system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> Non
             )
 
 
-def _flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_per_host_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report flags such as `ip`, which must differ between hosts, if they are set for several masters or agents at
     once.
     """
@@ -439,7 +441,7 @@ def _flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         for flag in _ONE_HOST_FLAGS:
             if flag in flags:
                 message = f"every {program} would have the same `{flag}`"
-                reader.complain(("mesos", program, "flags", flag), message, involved=_roles(cluster.hosts))
+                reader.complain(("mesos", program, "flags", flag), message, involved=_list_role_keys(cluster.hosts))
 
     # An entry of `host_settings` may apply to several hosts too.
     key_paths = [host.origin("flags", flag) for host in cluster.hosts for flag in _ONE_HOST_FLAGS if flag in host.flags]
@@ -448,7 +450,7 @@ def _flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             reader.complain(path, f"every agent of this set would have the same `{path[-1]}`")
 
 
-def _clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report a `mesos.prefix` that does not suit Clusterd, and Clusterd's own flags in a cluster that does not run
     it.
     """
@@ -460,7 +462,7 @@ def _clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if not cluster.can(Capability.KNOWN_FLAGS):
         # A tarball, a package of any name or a preinstalled Mesos may in fact be Clusterd.
         return
-    for section, flags in ((("mesos", "master"), cluster.mesos.master.flags), *_agent_flags(cluster).items()):
+    for section, flags in ((("mesos", "master"), cluster.mesos.master.flags), *_collect_agent_flags(cluster).items()):
         for flag in (flag for flag in flags if flag in CLUSTERD_FLAGS):
             reader.complain(
                 (*section, "flags", flag),
@@ -470,18 +472,18 @@ def _clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             )
 
 
-def _marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report unknown flags, with which the bundled Marathon would not start. Other Marathons may have more flags."""
     if not cluster.can(Capability.KNOWN_FLAGS):
         return
-    known = marathon_flags()
+    known = load_marathon_flags()
     for flag in cluster.marathon.flags:
         if flag not in known:
-            place, near = ("marathon", "flags", flag), nearest(flag, known)
+            place, near = ("marathon", "flags", flag), find_closest_match(flag, known)
             reader.complain(place, f"Marathon has no flag `{flag}`", involved=(("distribution",),), suggestion=near)
 
 
-def _isolation(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
+def _check_isolators(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
     """Report unknown names in the agents' flag `isolation`, unless modules may add isolators or the value is in a
     file.
     """
@@ -491,12 +493,12 @@ def _isolation(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str]
         return
     for name in filter(None, (part.strip() for part in value.split(","))):
         if name not in ISOLATORS:
-            near = nearest(name, ISOLATORS)
+            near = find_closest_match(name, ISOLATORS)
             place = (*section, "flags", "isolation")
             reader.complain(place, f"unknown isolator `{name}`", expected=f"for instance {near}" if near else "")
 
 
-def _unsupported_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_ignored_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Warn of flags that the bundled runtime accepts but ignores.
 
     These are not errors, because the programs start with these flags, and existing inventories may have them.
@@ -505,17 +507,19 @@ def _unsupported_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None
         return
     for program, section, flags in (
         ("master", ("mesos", "master"), cluster.mesos.master.flags),
-        *(("agent", section, flags) for section, flags in _agent_flags(cluster).items()),
+        *(("agent", section, flags) for section, flags in _collect_agent_flags(cluster).items()),
         ("marathon", ("marathon",), cluster.marathon.flags),
     ):
-        for flag, subject, reason in unsupported_flags(program, flags):
+        for flag, subject, reason in find_unsupported_flags(program, flags):
             message = f"the bundled runtime ignores {subject}: {reason}"
             reader.complain(
                 (*section, "flags", flag), message, involved=(("distribution",),), severity=Severity.WARNING
             )
 
 
-def _task_variables(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
+def _check_task_variables(
+    cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader
+) -> None:
     """Warn if the agents' flag `executor_environment_variables` is not a JSON object of strings."""
     flag = "executor_environment_variables"
     text = flags.get(flag)
@@ -537,7 +541,7 @@ def _task_variables(cluster: DeclaredCluster, section: KeyPath, flags: dict[str,
     )
 
 
-def _volume_retention(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_volume_retention(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.volume_retention and not cluster.can(Capability.TRASH):
         message = (
             "`volume_retention` has no effect: only the bundled agent has a trash, others delete volumes immediately"
@@ -545,15 +549,15 @@ def _volume_retention(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         reader.complain(("volume_retention",), message, involved=(("distribution",),), severity=Severity.WARNING)
 
 
-def _task_limits(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    if reader.given(("tasks",)) and not cluster.can(Capability.TASK_LIMITS):
+def _check_task_limits(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    if reader.has_value(("tasks",)) and not cluster.can(Capability.TASK_LIMITS):
         message = "`tasks` has no effect: only the bundled agent has these settings"
         expected = "the flags isolation and container_logger in mesos.agent.flags instead"
         involved = (("distribution",),)
         reader.complain(("tasks",), message, expected=expected, involved=involved, severity=Severity.WARNING)
 
 
-def _switches_of_the_bundled_runtime(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_bundled_runtime_options(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Warn of options that are turned on although only the bundled runtime has them."""
     involved = (("distribution",),)
     if cluster.mesos.quick_detection and not cluster.can(Capability.QUICK_DETECTION):
@@ -564,7 +568,7 @@ def _switches_of_the_bundled_runtime(cluster: DeclaredCluster, reader: SettingsR
         reader.complain(("docker", "live_restore"), message, involved=involved, severity=Severity.WARNING)
 
 
-def _marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Warn if a flag makes Marathon log in to Mesos as one principal with the secret of another.
 
     This happens because `mesosctl init` writes that flag, and the user may later choose another principal in
@@ -582,13 +586,13 @@ def _marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) -> Non
         reader.complain(("marathon", "flags", flag), message, expected=expected, severity=Severity.WARNING)
 
 
-def _group_users(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_group_users(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.hardening.group_users and not 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER:
         expected = f"a hardening.task_user of at most {LONGEST_TASK_USER} characters"
         reader.complain(("hardening", "group_users"), "the accounts are named after task_user", expected=expected)
 
 
-def _separation_of_tasks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_task_separation(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report `hardening` options that cannot work without a `task_user`, or without the bundled runtime."""
     hardening = cluster.hardening
     if hardening.no_new_privileges and not hardening.task_user:
@@ -599,22 +603,22 @@ def _separation_of_tasks(cluster: DeclaredCluster, reader: SettingsReader) -> No
             reader.complain(("hardening", key), f"`{key}` needs the bundled runtime", involved=(("distribution",),))
 
 
-def _container_proxy(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_container_proxy(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.proxy.tools.containers and not cluster.can(Capability.CONTAINER_PROXY):
         message = "only the bundled agent passes the proxy to Docker tasks; set the variables in each app's `env`"
         reader.complain(("proxy", "tools", "containers"), message, involved=(("distribution",),))
 
 
-def _registry_logins(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_registry_logins(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.docker.logins and not cluster.can(Capability.REGISTRY_LOGINS):
         message = "other distributions of Mesos show these logins among the agents' flags"
         reader.complain(("docker", "logins"), message, expected="the bundled runtime")
-    elif cluster.docker.logins and any("docker_config" in flags for flags in _agent_flags(cluster).values()):
+    elif cluster.docker.logins and any("docker_config" in flags for flags in _collect_agent_flags(cluster).values()):
         message = "the agents' flag docker_config would replace these logins"
         reader.complain(("docker", "logins"), message, expected="only one of the two")
 
 
-def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Check `mesos.authentication` and the settings that refer to its principals.
 
     Each principal that is named must have a credential, and no secret may contain a quotation mark or a backslash. If
@@ -628,7 +632,7 @@ def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
                 ("hardening", "admin_credentials"),
                 f"there is no credential for `{admin}`",
                 expected="a principal of mesos.authentication.credentials",
-                suggestion=nearest(admin, principals),
+                suggestion=find_closest_match(admin, principals),
             )
 
     if not authentication:
@@ -641,7 +645,7 @@ def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
     for key, named_principal in (("agents", authentication.agents), ("marathon", authentication.marathon)):
         if named_principal and named_principal not in authentication.credentials:
-            near = nearest(named_principal, authentication.credentials)
+            near = find_closest_match(named_principal, authentication.credentials)
             expected = "a principal of mesos.authentication.credentials"
             reader.complain(
                 (*place, key), f"there is no credential for `{named_principal}`", expected=expected, suggestion=near
@@ -659,6 +663,6 @@ def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         reader.complain((*place, "credentials"), message, involved=involved, expected="a principal for operators")
 
 
-def _roles(hosts: tuple[Host, ...]) -> tuple[KeyPath, ...]:
+def _list_role_keys(hosts: tuple[Host, ...]) -> tuple[KeyPath, ...]:
     """Return the key paths of all hosts' roles, for `involved`. They also cover hosts that could not be read."""
     return (("hosts", ANY), *(("hosts", host.name, "roles") for host in hosts))

@@ -16,7 +16,7 @@ ServiceDirectory = tuple[KeyPath, str, Role]
 """The key that sets a directory, its path, and the role of the hosts that have it."""
 
 
-def check(
+def check_disks(
     cluster: DeclaredCluster,
     directories: Collection[ServiceDirectory],
     reserved: Collection[str],
@@ -35,12 +35,12 @@ def check(
         taken |= {agent.work_dir: "the agent's work_dir", cluster.mesos.log_dir: "mesos.log_dir"}
         taken |= dict.fromkeys(volatile, "a directory that a reboot empties")
         for index, disk in enumerate(agent.disks):
-            for message, expected in _problems(disk, taken, reserved):
+            for message, expected in _find_disk_problems(disk, taken, reserved):
                 reader.complain((*host.origin("disks"), str(index)), message, expected=expected)
             taken[disk.path] = "another disk"
 
 
-def _problems(disk: Disk, taken: dict[str, str], reserved: Collection[str]) -> Iterator[tuple[str, str]]:
+def _find_disk_problems(disk: Disk, taken: dict[str, str], reserved: Collection[str]) -> Iterator[tuple[str, str]]:
     """Yield (message, what is expected instead) for each problem of a disk. `taken` says what each used path is for."""
     expected = "a directory that only this disk uses, such as /mnt/db"
     if disk.path in reserved:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from mesosctl.inventory.source import LINE_BREAK
-from mesosctl.inventory.yaml_text import flow
+from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.settings import nodes
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.yaml_parser import find_end_of_flow_entry, parse_yaml
@@ -46,7 +46,7 @@ class Document:
         self.data = data
         self._bom = codecs.BOM_UTF8 if data.startswith(codecs.BOM_UTF8) else b""
         self._text = data.decode("utf-8-sig", "replace")
-        self._starts = [0, *(match.end() for match in LINE_BREAK.finditer(self._text))]
+        self._line_starts = [0, *(match.end() for match in LINE_BREAK.finditer(self._text))]
         self._newline = "\r\n" if "\r\n" in self._text else "\n"
         root = parse_yaml(self._text, _give_up)
         if not isinstance(root, nodes.Mapping):
@@ -67,17 +67,17 @@ class Document:
         key.
         """
         node = self.node(path)
-        return _plain(node) if node else None
+        return _to_plain_value(node) if node else None
 
     def items(self, path: KeyPath) -> list[str]:
         """Return the items of the list at a path. It may also be written as one string, with commas or spaces."""
-        return _items(self.value(path))
+        return _split_items(self.value(path))
 
     def line_numbers(self, path: KeyPath) -> range:
         """Return the lines of a key and its value, counted from 1. Comments above the key are not included."""
-        key = self._key(path).mark
+        key = self._find_key_node(path).mark
         last = key.line
-        for number in range(key.line + 1, len(self._starts) + 1):
+        for number in range(key.line + 1, len(self._line_starts) + 1):
             line = self._text[self._line_start(number) : self._line_start(number + 1)]
             if line.strip() and len(line) - len(line.lstrip()) < key.column:
                 break
@@ -95,7 +95,7 @@ class Document:
             raise UnsafeEdit
         start, end = self._offset(node.mark), self._offset(node.end)
         gap = " " if start == end else ""
-        return self._edited([_Splice(start, end, gap + (written or value))], {path: value})
+        return self._apply_splices([_Splice(start, end, gap + (written or value))], {path: value})
 
     def with_key(self, path: KeyPath, value: Any, written: str, *, line: int = 0) -> Document:
         """Return the document with a new key, whose `value` has the YAML text `written`.
@@ -108,27 +108,27 @@ class Document:
             raise UnsafeEdit
         if self._is_in_braces(path):
             start = self._text.index("{", self._offset(mapping.mark)) + 1
-            entry = f"{flow(str(path[-1]))}: {written}{', ' if mapping.entries else ''}"
-            return self._edited([_Splice(start, start, entry)], {path: value})
+            entry = f"{format_flow(str(path[-1]))}: {written}{', ' if mapping.entries else ''}"
+            return self._apply_splices([_Splice(start, start, entry)], {path: value})
 
         start = self._line_start(line or mapping.mark.line)
         text = f"{' ' * (mapping.mark.column - 1)}{path[-1]}: {written}{self._newline}"
-        return self._edited([_Splice(start, start, self._line_end_before(start) + text)], {path: value})
+        return self._apply_splices([_Splice(start, start, self._line_end_before(start) + text)], {path: value})
 
     @property
     def end_line(self) -> int:
         """The number of the line after the last one, at which `with_key` appends to the document."""
-        return len(self._starts) + 1
+        return len(self._line_starts) + 1
 
     def without_key(self, path: KeyPath) -> Document:
         """Return the document without a key and its value."""
-        start, end = self._span(path)
+        start, end = self._locate_entry(path)
         if not self._is_in_braces(path):
-            return self._edited([_Splice(start, end, "")], {path: _REMOVED})
+            return self._apply_splices([_Splice(start, end, "")], {path: _REMOVED})
 
         is_only_key = len(self.value(path[:-1])) == 1
         changes = {path[:-1]: {}} if is_only_key else {path: _REMOVED}
-        return self._edited([self._replaced(start, end, [], is_text=False)], changes)
+        return self._apply_splices([self._splice_item(start, end, [], is_text=False)], changes)
 
     def with_sibling(
         self, path: KeyPath, key: str, value: Any, rewrite: Callable[[str], str] = str, *, keep: bool
@@ -138,17 +138,19 @@ class Document:
         With `keep`, the copy follows the original. Otherwise it replaces the original. `rewrite` can change the text of
         the copy, and `value` is what the copy must contain after that.
         """
-        start, end = self._span(path)
-        old_key = self._key(path)
+        start, end = self._locate_entry(path)
+        old_key = self._find_key_node(path)
         copied_text = (
-            self._text[start : self._offset(old_key.mark)] + flow(key) + self._text[self._offset(old_key.end) : end]
+            self._text[start : self._offset(old_key.mark)]
+            + format_flow(key)
+            + self._text[self._offset(old_key.end) : end]
         )
 
         changes = {(*path[:-1], key): value}
         if keep:
             separator = ", " if self._is_in_braces(path) else self._line_end_before(end)
-            return self._edited([_Splice(end, end, separator + rewrite(copied_text))], changes)
-        return self._edited([_Splice(start, end, rewrite(copied_text))], {path: _REMOVED, **changes})
+            return self._apply_splices([_Splice(end, end, separator + rewrite(copied_text))], changes)
+        return self._apply_splices([_Splice(start, end, rewrite(copied_text))], {path: _REMOVED, **changes})
 
     def with_items(self, changes: Mapping[KeyPath, ItemChange]) -> Document:
         """Return the document with each item of these lists replaced by what the list's function returns for it.
@@ -164,8 +166,10 @@ class Document:
             if after != before:
                 expected[path] = after
                 if id(self.node(path)) not in splices:
-                    splices[id(self.node(path))] = self._changed(path, change) if after else self._emptied(path)
-        return self._edited([splice for list_splices in splices.values() for splice in list_splices], expected)
+                    splices[id(self.node(path))] = (
+                        self._splice_items(path, change) if after else self._splice_to_empty_list(path)
+                    )
+        return self._apply_splices([splice for list_splices in splices.values() for splice in list_splices], expected)
 
     def with_last_item(self, key: str, item: str) -> Document:
         """Return the document with an item appended to a top-level list, unless the list already has it.
@@ -178,30 +182,30 @@ class Document:
         if items:
             return self.with_items({(key,): lambda old: [old, item] if old == items[-1] else [old]})
         if node is None:
-            return self.with_key((key,), [item], flow((item,)), line=self.end_line)
+            return self.with_key((key,), [item], format_flow((item,)), line=self.end_line)
 
         # The key exists, but has no items: its value is `[]`, `null` or empty.
         start = self._offset(node.mark)
         if isinstance(node, nodes.Sequence):
-            return self._edited([_Splice(start + 1, start + 1, flow(item))], {(key,): [item]})
+            return self._apply_splices([_Splice(start + 1, start + 1, format_flow(item))], {(key,): [item]})
         end = self._offset(node.end) if isinstance(node, nodes.Scalar) else start
         gap = " " if start == end else ""
-        return self._edited([_Splice(start, end, gap + flow((item,)))], {(key,): [item]})
+        return self._apply_splices([_Splice(start, end, gap + format_flow((item,)))], {(key,): [item]})
 
-    def _changed(self, path: KeyPath, change: ItemChange) -> list[_Splice]:
+    def _splice_items(self, path: KeyPath, change: ItemChange) -> list[_Splice]:
         """Return the splices that apply `change` to each item of the list at `path`."""
         is_text = isinstance(self.node(path), nodes.Scalar)
         splices = []
-        for item, start, end in self._spans(path):
+        for item, start, end in self._locate_items(path):
             replacement = list(change(item))
             if replacement == [item]:
                 continue
-            as_yaml = str if is_text else flow
+            as_yaml = str if is_text else format_flow
             written = [self._text[start:end] if new == item else as_yaml(new) for new in replacement]
-            splices.append(self._replaced(start, end, written, is_text=is_text))
+            splices.append(self._splice_item(start, end, written, is_text=is_text))
         return splices
 
-    def _replaced(self, start: int, end: int, written: Sequence[str], *, is_text: bool) -> _Splice:
+    def _splice_item(self, start: int, end: int, written: Sequence[str], *, is_text: bool) -> _Splice:
         """Return the splice that replaces the list item from `start` to `end` by the YAML texts in `written`, or
         removes it.
 
@@ -232,7 +236,7 @@ class Document:
             return _Splice(start, end + separator.end(), "")
         return _Splice(line_start + len(re.sub(r"(?<=\S)[ \t]*,?[ \t]*$", "", before)), end, "")
 
-    def _emptied(self, path: KeyPath) -> list[_Splice]:
+    def _splice_to_empty_list(self, path: KeyPath) -> list[_Splice]:
         """Return the splices that remove all items of a list. It is then written `[]`, because `null` may mean
         something else.
         """
@@ -241,12 +245,12 @@ class Document:
             start, end = self._offset(node.mark), self._offset(node.end)
             return [_Splice(start, end, "[]" + (self._newline if self._text[:end].endswith("\n") else ""))]
 
-        splices = self._changed(path, lambda item: [])
-        colon = self._text.index(":", self._offset(self._key(path).end)) + 1
+        splices = self._splice_items(path, lambda item: [])
+        colon = self._text.index(":", self._offset(self._find_key_node(path).end)) + 1
         is_flow = re.match(r"(\s|#.*|&\S+)*\[", self._text[colon:])
         return splices if is_flow else [*splices, _Splice(colon, colon, " []")]
 
-    def _spans(self, path: KeyPath) -> list[tuple[str, int, int]]:
+    def _locate_items(self, path: KeyPath) -> list[tuple[str, int, int]]:
         """Return each item of a list with its start and its end in the text."""
         node = self.node(path)
         if isinstance(node, nodes.Sequence):
@@ -267,7 +271,7 @@ class Document:
             spans.append((word, start, position))
         return spans
 
-    def _edited(self, splices: Sequence[_Splice], changes: Mapping[KeyPath, Any]) -> Document:
+    def _apply_splices(self, splices: Sequence[_Splice], changes: Mapping[KeyPath, Any]) -> Document:
         """Return the document after the splices. Raise UnsafeEdit unless it differs from this one by exactly `changes`.
 
         `changes` has the new value for each path, or `_REMOVED`.
@@ -287,7 +291,7 @@ class Document:
             raise UnsafeEdit
         return edited
 
-    def _key(self, path: KeyPath) -> nodes.Scalar:
+    def _find_key_node(self, path: KeyPath) -> nodes.Scalar:
         parent = self.node(path[:-1])
         if not isinstance(parent, nodes.Mapping) or path[-1] not in parent.entries:
             raise UnsafeEdit
@@ -298,16 +302,16 @@ class Document:
         parent = self.node(path[:-1])
         return len(path) > 1 and isinstance(parent, nodes.Mapping) and parent.is_flow
 
-    def _span(self, path: KeyPath) -> tuple[int, int]:
+    def _locate_entry(self, path: KeyPath) -> tuple[int, int]:
         """Return the start and the end of a key with its value. These are whole lines, unless the key is in braces."""
         if self._is_in_braces(path):
-            key = self._key(path).mark
+            key = self._find_key_node(path).mark
             return self._offset(key), self._offset(find_end_of_flow_entry(self._text, key))
         lines = self.line_numbers(path)
         return self._line_start(lines.start), self._line_start(lines.stop)
 
     def _line_start(self, number: int) -> int:
-        return self._starts[number - 1] if number <= len(self._starts) else len(self._text)
+        return self._line_starts[number - 1] if number <= len(self._line_starts) else len(self._text)
 
     def _line_end_before(self, offset: int) -> str:
         """Return a line end if the text before `offset` lacks one, as at the end of some files, or else ""."""
@@ -325,15 +329,15 @@ def _give_up(mark: nodes.Mark, message: str) -> None:
     raise UnsafeEdit
 
 
-def _plain(node: nodes.Node) -> Any:
+def _to_plain_value(node: nodes.Node) -> Any:
     if isinstance(node, nodes.Mapping):
-        return {key: _plain(value) for key, (_, value) in node.entries.items()}
+        return {key: _to_plain_value(value) for key, (_, value) in node.entries.items()}
     if isinstance(node, nodes.Sequence):
-        return [_plain(item) for item in node.items]
+        return [_to_plain_value(item) for item in node.items]
     return None if node.null else node.text
 
 
-def _items(value: Any) -> list[str]:
+def _split_items(value: Any) -> list[str]:
     if isinstance(value, str):
         return value.replace(",", " ").split()
     return list(value) if isinstance(value, list) else []

@@ -12,9 +12,9 @@ from collections.abc import Mapping
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.inventory import edit
-from mesosctl.inventory.editions import FIRST, LATEST, in_edition
+from mesosctl.inventory.editions import FIRST, LATEST, apply_edition
 from mesosctl.model import Cluster, DeclaredCluster
-from mesosctl.model.private_files import state_folder
+from mesosctl.model.private_files import lock_state_folder
 from mesosctl.model.state import ClusterState
 from mesosctl.tasks.record import edition
 
@@ -47,7 +47,7 @@ def choose_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
     # The record may have an edition that only a later release knows. A safety check refuses that cluster.
     number = LATEST if edition.is_new(cluster, facts) else min(edition.read_recorded(cluster, facts), LATEST)
-    return cluster if number == cluster.defaults else in_edition(cluster, number)
+    return cluster if number == cluster.defaults else apply_edition(cluster, number)
 
 
 def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
@@ -66,7 +66,7 @@ def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
         return ""
 
     has_edition = f"the cluster has edition {number} of the defaults"
-    with state_folder(ClusterState(cluster.state_dir)):
+    with lock_state_folder(ClusterState(cluster.state_dir)):
         try:
             before = edit.read(cluster.path)
             after = edit.with_edition(cluster.path, before, number)

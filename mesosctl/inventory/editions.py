@@ -77,12 +77,12 @@ def _has_usual_principal(cluster: DeclaredCluster) -> bool:
     return authentication is None or authentication.marathon in (None, "marathon")
 
 
-def _needs(capability: Capability) -> Need:
+def _need_capability(capability: Capability) -> Need:
     return Need(lambda cluster: cluster.can(capability), "only the bundled runtime supports that")
 
 
 # Other distributions may run a Marathon that lacks the feature, and an inventory does not say which one they run.
-_KNOWN_MARATHON = _needs(Capability.KNOWN_FLAGS)
+_KNOWN_MARATHON = _need_capability(Capability.KNOWN_FLAGS)
 _SECRETS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if the inventory sets it")
 _INGRESS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if you remove it from optional_roles")
 _MARATHON = Need(lambda cluster: bool(cluster.with_role(Role.MARATHON)), "no host runs Marathon")
@@ -102,22 +102,22 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
     1: (
         Default("secure", True),
         Default("hardening.admin_credentials", ()),
-        Default("hardening.protect_zookeeper_root", True, (_needs(Capability.CLOSE_ZOOKEEPER_ROOT),)),
+        Default("hardening.protect_zookeeper_root", True, (_need_capability(Capability.CLOSE_ZOOKEEPER_ROOT),)),
         Default("hardening.restrict_node_key", True),
         Default("hardening.task_user", "mesos-task"),
-        Default("hardening.group_users", True, (_needs(Capability.TASK_SEPARATION), _SHORT_TASK_USER)),
+        Default("hardening.group_users", True, (_need_capability(Capability.TASK_SEPARATION), _SHORT_TASK_USER)),
         Default("hardening.protect_monitoring", True),
-        Default("hardening.no_new_privileges", True, (_needs(Capability.TASK_SEPARATION), _TASK_USER)),
-        Default("hardening.private_directories", True, (_needs(Capability.TASK_SEPARATION),)),
-        Default("hardening.private_images", True, (_needs(Capability.TASK_SEPARATION),)),
+        Default("hardening.no_new_privileges", True, (_need_capability(Capability.TASK_SEPARATION), _TASK_USER)),
+        Default("hardening.private_directories", True, (_need_capability(Capability.TASK_SEPARATION),)),
+        Default("hardening.private_images", True, (_need_capability(Capability.TASK_SEPARATION),)),
         Default("firewall", FirewallMode.MANAGED),
-        Default("volume_retention", "7days", (_needs(Capability.TRASH),)),
-        Default("tasks.enforce_mem", True, (_needs(Capability.TASK_LIMITS),)),
-        Default("tasks.log_size", "10MB", (_needs(Capability.TASK_LIMITS),)),
-        Default("tasks.image_retention", "7days", (_needs(Capability.TASK_LIMITS),)),
-        Default("tasks.process_limit", 4096, (_needs(Capability.TASK_LIMITS),)),
-        Default("tasks.check_ports", True, (_needs(Capability.TASK_LIMITS),)),
-        Default("names.enabled", True, (_needs(Capability.NAMES), _MARATHON, _AGENT_LOGINS, _FREE_NETWORK)),
+        Default("volume_retention", "7days", (_need_capability(Capability.TRASH),)),
+        Default("tasks.enforce_mem", True, (_need_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.log_size", "10MB", (_need_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.image_retention", "7days", (_need_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.process_limit", 4096, (_need_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.check_ports", True, (_need_capability(Capability.TASK_LIMITS),)),
+        Default("names.enabled", True, (_need_capability(Capability.NAMES), _MARATHON, _AGENT_LOGINS, _FREE_NETWORK)),
         Default("ingress.private_ports", True, role=Role.INGRESS),
         Default("ingress.strict_headers", True, role=Role.INGRESS),
         Default("ingress.strict_paths", True, role=Role.INGRESS),
@@ -128,10 +128,10 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode", (_KNOWN_MARATHON,)),
     ),
     2: (
-        Default("mesos.quick_detection", True, (_needs(Capability.QUICK_DETECTION),)),
-        Default("tasks.enforce_cpus", True, (_needs(Capability.TASK_LIMITS),)),
-        Default("tasks.limit_swap", True, (_needs(Capability.TASK_LIMITS),)),
-        Default("docker.live_restore", True, (_needs(Capability.DOCKER_RESTART),)),
+        Default("mesos.quick_detection", True, (_need_capability(Capability.QUICK_DETECTION),)),
+        Default("tasks.enforce_cpus", True, (_need_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.limit_swap", True, (_need_capability(Capability.TASK_LIMITS),)),
+        Default("docker.live_restore", True, (_need_capability(Capability.DOCKER_RESTART),)),
         # A Marathon that the operator has installed must not get this default. Only its host can tell whether it is
         # one, so `tasks.marathon` handles that.
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode"),
@@ -158,7 +158,7 @@ def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> Decl
     return replace(cluster, origins=replace(cluster.origins, missing_defaults=with_defaults.origins.edition))
 
 
-def in_edition(cluster: AnyCluster, number: int) -> AnyCluster:
+def apply_edition(cluster: AnyCluster, number: int) -> AnyCluster:
     """Return the cluster with the defaults of edition `number`. It must already have those of the first edition.
 
     The defaults of all later editions are removed first, so this can also go back to an earlier edition.
@@ -224,12 +224,12 @@ def _with_setting(cluster: AnyCluster, path: KeyPath, value: Any) -> AnyCluster:
     """Return the cluster with another value for the key at `path`."""
     section = _OWN_SECTIONS.get(path[0])
     if section is None:
-        changed: AnyCluster = _replaced(cluster, path, value)
+        changed: AnyCluster = _replace_at_path(cluster, path, value)
         return changed
-    return replace(cluster, own={**cluster.own, section: _replaced(cluster.settings(section), path[1:], value)})
+    return replace(cluster, own={**cluster.own, section: _replace_at_path(cluster.settings(section), path[1:], value)})
 
 
-def _replaced(settings: Any, path: KeyPath, value: Any) -> Any:
+def _replace_at_path(settings: Any, path: KeyPath, value: Any) -> Any:
     """Return a copy of a section of the model, or of a mapping of flags, with another value at a path.
 
     The value None removes a flag.
@@ -239,4 +239,4 @@ def _replaced(settings: Any, path: KeyPath, value: Any) -> Any:
         return MappingProxyType({flag: text for flag, text in settings.items() if flag != name})
     if isinstance(settings, Mapping):
         return MappingProxyType({**settings, name: value})
-    return replace(settings, **{name: _replaced(getattr(settings, name), rest, value) if rest else value})
+    return replace(settings, **{name: _replace_at_path(getattr(settings, name), rest, value) if rest else value})

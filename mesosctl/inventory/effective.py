@@ -13,7 +13,7 @@ from typing import Any
 
 from mesosctl.inventory import host_settings
 from mesosctl.inventory.spec import INVENTORY, OWN
-from mesosctl.inventory.yaml_text import flow
+from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import DeclaredCluster, Host, ProxyUrl, Secret
 from mesosctl.model.ssh import SSH
 from mesosctl.settings.mask import Mask
@@ -53,7 +53,7 @@ class EffectiveSetting:
 
     @property
     def text(self) -> str:
-        return flow(self.value)
+        return format_flow(self.value)
 
     @property
     def described_origin(self) -> str:
@@ -64,7 +64,7 @@ class EffectiveSetting:
         return {**dataclasses.asdict(self), "origin": str(self.origin)}
 
 
-def effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
+def list_effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
     """Return the cluster's settings in the order of the reference page, followed by the settings of each host.
 
     `lines` has the line of each key that the inventory sets, as in `Loaded.lines`.
@@ -74,11 +74,11 @@ def effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -
     settings: list[EffectiveSetting] = []
     for name, key in INVENTORY.keys.items():
         if name in component_settings:
-            settings += listing.of_value((name,), component_settings[name], key.default, key.kind)  # type: ignore[index]
+            settings += listing.list_value((name,), component_settings[name], key.default, key.kind)  # type: ignore[index]
         elif name != "hosts" and hasattr(cluster, name):
-            settings += listing.of_value((name,), getattr(cluster, name), key.default, key.kind)
+            settings += listing.list_value((name,), getattr(cluster, name), key.default, key.kind)
     for host in cluster.hosts:
-        settings += listing.of_host(host)
+        settings += listing.list_host(host)
     return settings
 
 
@@ -90,7 +90,7 @@ class _Listing:
         self._lines = lines
         self._mask = Mask(cluster)
 
-    def of_value(self, path: KeyPath, value: Any, default: Any, kind: object = None) -> Iterator[EffectiveSetting]:
+    def list_value(self, path: KeyPath, value: Any, default: Any, kind: object = None) -> Iterator[EffectiveSetting]:
         """Yield the setting at `path`. For a section, or a mapping such as `flags`, yield a setting for each key in
         it.
         """
@@ -98,46 +98,48 @@ class _Listing:
             for name, key in kind.keys.items():
                 attribute = key.field_name or name
                 if hasattr(value, attribute):
-                    yield from self.of_value((*path, name), getattr(value, attribute), key.default, key.kind)
+                    yield from self.list_value((*path, name), getattr(value, attribute), key.default, key.kind)
         elif isinstance(value, Mapping) and value:
             for name, item in value.items():
-                yield from self.of_value((*path, name), item, None)
+                yield from self.list_value((*path, name), item, None)
         else:
-            yield self._setting(path, value, is_built_in=value == default, line=self._lines.get(path))
+            yield self._make_setting(path, value, is_built_in=value == default, line=self._lines.get(path))
 
-    def of_host(self, host: Host) -> Iterator[EffectiveSetting]:
+    def list_host(self, host: Host) -> Iterator[EffectiveSetting]:
         """Yield a host's address, roles, ZooKeeper id and SSH settings, and the agent settings that are specific to
         it.
         """
         path = ("hosts", host.name)
         line = self._lines.get(path)
-        yield self._setting((*path, "address"), host.address, line=self._lines.get((*path, "address"), line))
-        yield self._setting((*path, "roles"), sorted(host.roles), line=self._lines.get((*path, "roles"), line))
+        yield self._make_setting((*path, "address"), host.address, line=self._lines.get((*path, "address"), line))
+        yield self._make_setting((*path, "roles"), sorted(host.roles), line=self._lines.get((*path, "roles"), line))
         if host.zookeeper_id:
             id_path = (*path, "zookeeper_id")
-            yield self._setting(id_path, host.zookeeper_id, line=self._lines.get(id_path))
+            yield self._make_setting(id_path, host.zookeeper_id, line=self._lines.get(id_path))
 
         for name, key in SSH.keys.items():
             value, ssh_path = getattr(host.ssh, name), (*path, "ssh", name)
             line = self._lines.get(ssh_path) or self._lines.get(("ssh", name))
             if line or name in ("user", "port", "sudo"):
-                yield self._setting(ssh_path, value, is_built_in=value == key.default, line=line)
+                yield self._make_setting(ssh_path, value, is_built_in=value == key.default, line=line)
 
         for (name, *inner), origin in host.origins.items():
             value = getattr(host, name)[inner[0]] if inner else getattr(host, name)
-            setting = self._setting((*path, name, *inner), value, line=self._lines.get(origin))
+            setting = self._make_setting((*path, name, *inner), value, line=self._lines.get(origin))
             # For a value from `host_settings`, the note says which entry it comes from.
             is_shared = origin[0] == host_settings.KEY
             yield dataclasses.replace(setting, note=".".join(origin[:2])) if is_shared else setting
 
-    def _setting(self, path: KeyPath, value: Any, *, line: int | None, is_built_in: bool = False) -> EffectiveSetting:
+    def _make_setting(
+        self, path: KeyPath, value: Any, *, line: int | None, is_built_in: bool = False
+    ) -> EffectiveSetting:
         """Return the setting at `path` with its origin, and with its value hidden if it is a flag that may hold a
         secret.
         """
         key, origins = ".".join(path), self._cluster.origins
         is_flag = path[-2:-1] in (("flags",), ("settings",))
         is_secret = is_flag and (path[-1] in _JSON_FLAGS or holds_secret(path[-1], str(value)))
-        shown = _HIDDEN if is_secret else self._plain(value)
+        shown = _HIDDEN if is_secret else self._to_json(value)
 
         left_out = [default for default in origins.left_out if default.key == key]
         if line:
@@ -150,7 +152,7 @@ class _Listing:
             return EffectiveSetting(key=key, value=shown, origin=Origin.LEFT_OUT, note=left_out[0].reason)
         return EffectiveSetting(key=key, value=shown, origin=Origin.BUILT_IN if is_built_in else Origin.DERIVED)
 
-    def _plain(self, value: Any) -> Any:
+    def _to_json(self, value: Any) -> Any:
         """Return a value of the model as JSON, with secrets masked, and with a text of several lines replaced by its
         length.
         """
@@ -159,10 +161,10 @@ class _Listing:
         if isinstance(value, Secret):
             return _HIDDEN if value.reference == LITERAL else value.reference
         if isinstance(value, Mapping):
-            return {name: self._plain(item) for name, item in value.items()}
+            return {name: self._to_json(item) for name, item in value.items()}
         if isinstance(value, tuple | list):
-            return [self._plain(item) for item in value]
+            return [self._to_json(item) for item in value]
         if dataclasses.is_dataclass(value) and not isinstance(value, ProxyUrl):
-            return {field.name: self._plain(getattr(value, field.name)) for field in dataclasses.fields(value)}
+            return {field.name: self._to_json(getattr(value, field.name)) for field in dataclasses.fields(value)}
         text = str(value)
         return f"({len(text.splitlines())} lines)" if "\n" in text else self._mask(text)

@@ -22,11 +22,11 @@ def is_exported(data: bytes) -> bool:
     return HEAD.strip().encode() in data.splitlines()
 
 
-def reminder(before: DeclaredCluster, after: DeclaredCluster) -> str:
+def make_reminder(before: DeclaredCluster, after: DeclaredCluster) -> str:
     """Return a warning that lists what to repeat in Ansible's inventory, after a command has edited the exported
     one.
     """
-    steps = "; ".join(_steps(before, after)) or "make the same change in mesosctl_cluster"
+    steps = "; ".join(_describe_changes(before, after)) or "make the same change in mesosctl_cluster"
     return f"warning: playbooks do not read {after.path.name}. Before the next one runs, {steps}"
 
 
@@ -35,21 +35,21 @@ def require_lost_hosts(path: Path, present: str, new: str) -> None:
 
     Otherwise the next command would unblock those hosts.
     """
-    kept = _lost_hosts(path, new)
-    if dropped := [address for address in _lost_hosts(path, present) if address not in kept]:
+    kept = _read_lost_hosts(path, new)
+    if dropped := [address for address in _read_lost_hosts(path, present) if address not in kept]:
         raise RefusedError(
             f"the file has {', '.join(dropped)} in lost_hosts and Ansible's variables do not, so it was left unchanged",
             where=str(path),
-            fix=f"set {lost_hosts_setting((*kept, *dropped))}. If the block is no longer needed, delete the file",
+            fix=f"set {format_lost_hosts_setting((*kept, *dropped))}. If the block is no longer needed, delete the file",
         )
 
 
-def lost_hosts_setting(addresses: tuple[str, ...]) -> str:
+def format_lost_hosts_setting(addresses: tuple[str, ...]) -> str:
     quoted = (f'"{address}"' if ":" in address else address for address in addresses)
     return f"`lost_hosts: [{', '.join(quoted)}]` in mesosctl_cluster"
 
 
-def _steps(before: DeclaredCluster, after: DeclaredCluster) -> Iterator[str]:
+def _describe_changes(before: DeclaredCluster, after: DeclaredCluster) -> Iterator[str]:
     for host in before.hosts:
         if not after.has_host(host.name):
             yield f"take {host.name} out of its groups"
@@ -57,9 +57,9 @@ def _steps(before: DeclaredCluster, after: DeclaredCluster) -> Iterator[str]:
         if not before.has_host(host.name):
             yield f"add {host.name} to its groups, with the settings that it has in the file"
     if after.lost_hosts != before.lost_hosts:
-        yield f"set {lost_hosts_setting(after.lost_hosts)}"
+        yield f"set {format_lost_hosts_setting(after.lost_hosts)}"
 
 
-def _lost_hosts(path: Path, text: str) -> tuple[str, ...]:
+def _read_lost_hosts(path: Path, text: str) -> tuple[str, ...]:
     cluster = read_bytes(text.encode(), path, require_secrets=False).cluster
     return cluster.lost_hosts if cluster else ()

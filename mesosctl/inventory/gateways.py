@@ -14,10 +14,10 @@ from dataclasses import replace
 
 from mesosctl.model import Host, Ssh
 from mesosctl.support.addresses import is_address
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 
 
-def told_apart(hosts: Sequence[Host]) -> tuple[Host, ...]:
+def separate_forwarded_hosts(hosts: Sequence[Host]) -> tuple[Host, ...]:
     """Return the hosts, with a generated entry for each one that is behind a gateway.
 
     The gateway and the forwarded port move to the host's `ssh.address`, so that only SSH uses them.
@@ -37,7 +37,7 @@ def told_apart(hosts: Sequence[Host]) -> tuple[Host, ...]:
     behind |= {host.name for host in direct if host.name == forwarded_name(host.entry, host.ssh.port)}
 
     def with_own_entry(host: Host) -> Host:
-        ssh = replace(host.ssh, address=f"{bracketed(host.entry)}:{host.ssh.port}", port=Ssh().port)
+        ssh = replace(host.ssh, address=f"{bracket_ipv6(host.entry)}:{host.ssh.port}", port=Ssh().port)
         return replace(host, address=forwarded_name(host.entry, host.ssh.port), ssh=ssh)
 
     return tuple(with_own_entry(host) if host.name in behind else host for host in hosts)

@@ -20,12 +20,12 @@ from mesosctl.settings import formats as form
 from mesosctl.settings import host_range
 from mesosctl.settings.fields import Key
 from mesosctl.settings.kinds import ListOf, MapOf, Text
-from mesosctl.settings.problem import nearest
+from mesosctl.settings.problem import find_closest_match
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.settings.section import Overrides, Section
 
 KEY = "host_settings"
-_OF_ANY_HOST = ("zone", "region")
+_KEYS_FOR_ANY_ROLE = ("zone", "region")
 _CLUSTER_WIDE_FLAG = re.compile(r"LIBPROCESS_.*|authenticat.*|.*credentials?|acls|logins|jwt_secret_key")
 """Matches the flags for TLS and authentication.
 
@@ -40,7 +40,7 @@ _OVERRIDES = {name: key for name, key in HOST.keys.items() if name not in _ONLY_
 """The keys that an entry of `host_settings` shares with an entry of `hosts`. They are declared on `Host`."""
 
 
-def _valid_member(word: str) -> str:
+def _validate_member(word: str) -> str:
     """Return a member of a set unchanged. Raise `Wrong` if it is a malformed range of hosts."""
     host_range.expand(word)
     return word
@@ -49,7 +49,7 @@ def _valid_member(word: str) -> str:
 _KEYS_WITHOUT_FIELD = (
     Key(
         "hosts",
-        ListOf(Text("a host's name or address", r"\S+", _valid_member), example="a1, a2"),
+        ListOf(Text("a host's name or address", r"\S+", _validate_member), example="a1, a2"),
         "The hosts of the set. Default: the host that the entry is named after.",
         default=None,
         example="[a1, a2]",
@@ -70,7 +70,7 @@ HOST_SETTINGS = MapOf(
 )
 
 
-def applied(
+def apply_to_hosts(
     hosts: Sequence[Host], own: Mapping[str, Values], entries: Mapping[str, Values], reader: SettingsReader
 ) -> tuple[Host, ...]:
     """Return the hosts with their specific settings and addresses applied.
@@ -84,17 +84,17 @@ def applied(
     own_layers: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
     for name, values in entries.items():
         layer = set_layers if "hosts" in values else own_layers
-        for host in _members(name, values, hosts_by_word, reader):
+        for host in _resolve_members(name, values, hosts_by_word, reader):
             layer[host.name][KEY, name] = values
     for host in hosts:
         own_layers[host.name]["hosts", host.name] = own[host.name]
 
     hosts = [_with_layers(host, (set_layers[host.name], own_layers[host.name]), reader) for host in hosts]
-    addresses = _given_addresses(entries, hosts_by_word, reader)
-    return tuple(_at_address(host, addresses.get(host.name, host.address)) for host in hosts)
+    addresses = _collect_addresses(entries, hosts_by_word, reader)
+    return tuple(_with_address(host, addresses.get(host.name, host.address)) for host in hosts)
 
 
-def _given_addresses(
+def _collect_addresses(
     entries: Mapping[str, Values], by_word: Mapping[str, Host], reader: SettingsReader
 ) -> dict[str, str]:
     """Return the `address` that an entry of `host_settings` gives each host, by the host's name.
@@ -120,14 +120,14 @@ def _given_addresses(
     return addresses
 
 
-def _at_address(host: Host, address: str) -> Host:
+def _with_address(host: Host, address: str) -> Host:
     """Return the host with the address at which the other hosts reach it. SSH keeps using the address that it had."""
     if address == host.address:
         return host
     return replace(host, address=address, place=ClusterAddress(entry=host.address, ip=address, kind=AddressKind.GIVEN))
 
 
-def _members(name: str, values: Values, by_word: Mapping[str, Host], reader: SettingsReader) -> Iterator[Host]:
+def _resolve_members(name: str, values: Values, by_word: Mapping[str, Host], reader: SettingsReader) -> Iterator[Host]:
     """Yield the hosts that the entry `name` of `host_settings` applies to, and report unknown ones.
 
     `by_word` has every host under its name and under its address.
@@ -145,7 +145,7 @@ def _members(name: str, values: Values, by_word: Mapping[str, Host], reader: Set
             f"the inventory has no host `{unknown}`",
             involved=((KEY, name, "hosts"), ("hosts",)),
             expected="a host's name or address" if is_set else "a host's name or address, or a set with `hosts: […]`",
-            suggestion=nearest(unknown, by_word),
+            suggestion=find_closest_match(unknown, by_word),
         )
 
 
@@ -160,7 +160,7 @@ def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader:
     for layer in layers:
         in_layer: dict[KeyPath, Any] = {}
         for entry, values in layer.items():
-            for setting, value in _single_settings(values):
+            for setting, value in _flatten_settings(values):
                 if in_layer.setdefault(setting, value) != value:
                     reader.complain(
                         (*entry, *setting),
@@ -176,7 +176,7 @@ def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader:
     return replace(host, origins=origins, **settings) if settings else host
 
 
-def _single_settings(values: Values) -> Iterator[tuple[KeyPath, Any]]:
+def _flatten_settings(values: Values) -> Iterator[tuple[KeyPath, Any]]:
     """Yield (path, value) for each setting of an entry. Each key of a mapping is a setting, so that mappings are
     merged.
     """
@@ -207,7 +207,7 @@ def _check_role(host: Host, reader: SettingsReader) -> None:
     for setting, key_path in host.origins.items():
         # Earlier releases accepted these two keys in `hosts` for any host, so they must stay valid.
         is_tolerated = key_path[0] == "hosts" and setting[0] in ("attributes", "resources")
-        if setting[0] not in _OF_ANY_HOST and not is_tolerated:
+        if setting[0] not in _KEYS_FOR_ANY_ROLE and not is_tolerated:
             reader.complain(key_path, f"`{setting[0]}` is a setting of agents, and `{host.name}` is not an agent")
 
 

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from mesosctl.errors import Severity
-from mesosctl.inventory.server_certificates import chain_flaw, missing_issuer
+from mesosctl.inventory.server_certificates import find_chain_flaw, find_missing_issuer
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.tasks.sections.ingress import LETS_ENCRYPT, Ingress
@@ -18,13 +18,13 @@ _DUPLICATES_A_WEEK = 5
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     settings = cluster.settings(Ingress)
-    _prerequisites(cluster, settings, reader)
-    _acme(settings, len(cluster.with_role(Role.INGRESS)), reader)
-    _certificates(settings, reader)
-    _trusted_proxies(settings, reader)
+    _check_prerequisites(cluster, settings, reader)
+    _check_acme(settings, len(cluster.with_role(Role.INGRESS)), reader)
+    _check_certificates(settings, reader)
+    _check_trusted_proxies(settings, reader)
 
 
-def _prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: SettingsReader) -> None:
+def _check_prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: SettingsReader) -> None:
     """Report an ingress without Marathon, and settings that need a cluster with `secure: true`."""
     roles_key = ("hosts", cluster.with_role(Role.INGRESS)[0].name, "roles")
     if not cluster.with_role(Role.MARATHON):
@@ -37,7 +37,7 @@ def _prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: Settings
         reader.complain(roles_key, message, severity=Severity.WARNING, expected="secure: true")
 
 
-def _acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:
+def _check_acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:
     """Report ACME without consent to its terms, and warn of more ingress hosts than Let's Encrypt's rate limit
     allows.
     """
@@ -52,20 +52,20 @@ def _acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:
         reader.complain(("ingress", "acme"), message, severity=Severity.WARNING)
 
 
-def _certificates(settings: Ingress, reader: SettingsReader) -> None:
+def _check_certificates(settings: Ingress, reader: SettingsReader) -> None:
     """Report the operator's own certificates that are unusable, and warn of those whose chain lacks an issuer."""
     for index, secret in enumerate(settings.certificates):
         if not reader.require_secrets or secret.value is None:
             continue
         path = ("ingress", "certificates", str(index))
-        if flaw := chain_flaw(secret.value):
+        if flaw := find_chain_flaw(secret.value):
             reader.complain(path, f"{secret.reference} {flaw.description}", expected=flaw.expected)
-        elif flaw := missing_issuer(secret.value):
+        elif flaw := find_missing_issuer(secret.value):
             message = f"{secret.reference} {flaw.description}"
             reader.complain(path, message, severity=Severity.WARNING, expected=flaw.expected)
 
 
-def _trusted_proxies(settings: Ingress, reader: SettingsReader) -> None:
+def _check_trusted_proxies(settings: Ingress, reader: SettingsReader) -> None:
     for index, network in enumerate(settings.trusted_proxies):
         if network.endswith("/0"):
             message = f"{network} trusts every client to state its own address, which defeats all lists of networks"

@@ -20,7 +20,7 @@ from mesosctl.inventory import editions
 from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec import INVENTORY, OWN
-from mesosctl.inventory.yaml_text import comment, flow
+from mesosctl.inventory.yaml_text import format_comment, format_flow
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
 from mesosctl.settings import host_entry, host_range
@@ -48,15 +48,17 @@ class GivenHost(NamedTuple):
     port: int
 
 
-def targets(arguments: Sequence[str], *, are_named_after_address: bool = False) -> tuple[GivenHost, ...]:
+def parse_given_hosts(arguments: Sequence[str], *, are_named_after_address: bool = False) -> tuple[GivenHost, ...]:
     """Return a host for each argument of the form `[NAME=][USER@]ADDRESS[:PORT]`. Raise UsageError for an invalid one.
 
     Hosts with an IP address and no name are named node1, node2 and so on, unless `are_named_after_address` is set.
     """
-    return _named([_entry(argument) for argument in arguments], are_named_after_address=are_named_after_address)
+    return _name_hosts(
+        [_parse_entry(argument) for argument in arguments], are_named_after_address=are_named_after_address
+    )
 
 
-def with_roles(
+def parse_hosts_and_roles(
     arguments: Sequence[str], listed: Mapping[Role, Sequence[str]]
 ) -> tuple[tuple[GivenHost, ...], dict[Role, list[GivenHost]]]:
     """Return all hosts on the command line, and the hosts that were explicitly given for each role.
@@ -64,11 +66,13 @@ def with_roles(
     `arguments` are the hosts without a role. `listed` has the values of the options that list the hosts of one role,
     and each value may have several hosts, separated by commas. Raise UsageError if a host is invalid or there is none.
     """
-    arguments = expanded(arguments)
+    arguments = expand_ranges(arguments)
     words: list[tuple[Role, str]] = []
     for role, option_values in listed.items():
-        words += [(role, word) for word in expanded(" ".join(option_values).replace(",", " ").split())]
-    entries = host_entry.with_addresses([_entry(word) for word in (*arguments, *(word for _, word in words))])
+        words += [(role, word) for word in expand_ranges(" ".join(option_values).replace(",", " ").split())]
+    entries = host_entry.resolve_named_entries(
+        [_parse_entry(word) for word in (*arguments, *(word for _, word in words))]
+    )
 
     # The same host may be mentioned in several options. Merge the entries that have the same address.
     unique, mentions = entries[: len(arguments)], entries[len(arguments) :]
@@ -78,20 +82,20 @@ def with_roles(
         if position == len(unique):
             unique.append(entry)
         try:
-            unique[position] = host_entry.merged(unique[position], entry)
+            unique[position] = host_entry.merge_entries(unique[position], entry)
         except Wrong as wrong:
             raise UsageError(wrong.message, fix=f"give {wrong.expected}") from None
     if not unique:
         raise UsageError("no host is given", fix=f"give hosts as {host_entry.SYNTAX}")
 
-    hosts = _named(unique, are_named_after_address=False)
+    hosts = _name_hosts(unique, are_named_after_address=False)
     roles: dict[Role, list[GivenHost]] = {}
     for (role, _), entry in zip(words, mentions, strict=True):
         roles.setdefault(role, []).append(hosts[positions[entry.address.lower()]])
     return hosts, roles
 
 
-def expanded(arguments: Sequence[str]) -> list[str]:
+def expand_ranges(arguments: Sequence[str]) -> list[str]:
     """Return the arguments with each range of hosts replaced by its hosts. Raise UsageError for a malformed range."""
     try:
         return [word for argument in arguments for word in host_range.expand(argument)]
@@ -99,7 +103,7 @@ def expanded(arguments: Sequence[str]) -> list[str]:
         raise UsageError(wrong.message, fix=f"give {wrong.expected}") from None
 
 
-def _named(entries: Sequence[HostEntry], *, are_named_after_address: bool) -> tuple[GivenHost, ...]:
+def _name_hosts(entries: Sequence[HostEntry], *, are_named_after_address: bool) -> tuple[GivenHost, ...]:
     """Return a host for each entry, with a default for a missing name, user or port. Raise UsageError for duplicate
     names.
     """
@@ -117,7 +121,7 @@ def _named(entries: Sequence[HostEntry], *, are_named_after_address: bool) -> tu
     return tuple(hosts)
 
 
-def _entry(argument: str) -> HostEntry:
+def _parse_entry(argument: str) -> HostEntry:
     """Parse one host from the command line, or raise UsageError. The message hides a password in the argument."""
     try:
         entry = host_entry.parse(argument)
@@ -131,7 +135,7 @@ def _entry(argument: str) -> HostEntry:
     return entry
 
 
-def initial(
+def generate_inventory(
     cluster: str,
     hosts: Sequence[GivenHost],
     *,
@@ -147,66 +151,66 @@ def initial(
     invalid.
     """
     listed = listed or {}
-    user, port = usual_login(hosts)
-    roles = _roles(hosts, listed, needs_ingress=bool(domains))
+    user, port = find_usual_login(hosts)
+    roles = _assign_roles(hosts, listed, needs_ingress=bool(domains))
 
     lines = [
         "# The inventory of a cluster for mesosctl. The commented-out lines show other common keys;",
         "# `mesosctl validate --effective` lists all of them, with their values.",
         "",
-        f"name: {flow(_parsed(form.CLUSTER_NAME, cluster, cluster))}",
+        f"name: {format_flow(_parse_argument(form.CLUSTER_NAME, cluster, cluster))}",
         "",
         "# The edition of the defaults for production: limits for tasks, DNS names, secrets, firewall rules and more.",
         f"defaults: {editions.LATEST}",
         "",
-        *comment(INVENTORY.keys["secure"].doc, ""),
-        f"secure: {flow(secure)}",
+        *format_comment(INVENTORY.keys["secure"].doc, ""),
+        f"secure: {format_flow(secure)}",
         "",
         "# How to reach the hosts and become root on them.",
         "ssh:",
-        *_ssh(user, port, key_file),
+        *_format_ssh_section(user, port, key_file),
         "",
         "# Hosts with the role `ingress` serve apps at ports 80 and 443, and at their service ports (docs/ingress.md).",
         "# Never change a zookeeper_id, or reuse it for another host.",
         "hosts:",
-        *_hosts(hosts, roles, user, port),
+        *_format_hosts(hosts, roles, user, port),
     ]
 
     if roles[Role.INGRESS] and Role.INGRESS not in listed and not domains:
-        lines += ["", *comment(INVENTORY.keys["optional_roles"].doc, ""), "optional_roles: [ingress]"]
+        lines += ["", *format_comment(INVENTORY.keys["optional_roles"].doc, ""), "optional_roles: [ingress]"]
     if secure:
-        lines += ["", *_ingress(domains)]
+        lines += ["", *_format_ingress_section(domains)]
 
     # Show the other common keys as comments.
     for key in INVENTORY.keys.values():
         if key.common and key.name != "ssh":
-            value = key.kind if isinstance(key.kind, Section) else flow(key.default)
-            lines += ["", *comment(key.doc, ""), *_commented({key.name: value}, "")]
+            value = key.kind if isinstance(key.kind, Section) else format_flow(key.default)
+            lines += ["", *format_comment(key.doc, ""), *_comment_out_keys({key.name: value}, "")]
     return "\n".join(lines) + "\n"
 
 
-def _ssh(user: str, port: int, key_file: Path | None) -> Iterator[str]:
-    yield f"  user: {flow(user)}"
+def _format_ssh_section(user: str, port: int, key_file: Path | None) -> Iterator[str]:
+    yield f"  user: {format_flow(user)}"
     if port != 22:
         yield f"  port: {port}"
     if user != "root":
         yield "  sudo: true"
     if key_file:
-        yield f"  key: {flow(str(key_file))}"
-    yield from _commented(_ssh_keys(user, has_key=bool(key_file)), "  ")
+        yield f"  key: {format_flow(str(key_file))}"
+    yield from _comment_out_keys(_list_unset_ssh_keys(user, has_key=bool(key_file)), "  ")
 
 
-def _ingress(domains: Sequence[str]) -> list[str]:
+def _format_ingress_section(domains: Sequence[str]) -> list[str]:
     """Return the lines of the `ingress` section with these domains, or a commented-out example if there are none."""
     key = OWN[Role.INGRESS].keys["domains"]
     assert isinstance(key.kind, ListOf)
     assert isinstance(key.kind.item, Text)
-    names = tuple(dict.fromkeys(_parsed(key.kind.item, name.lower(), f"--domain {name}") for name in domains))
-    section = ["ingress:", f"  domains: {flow(names) if names else key.example}"]
-    return [*comment(key.doc, ""), *(section if names else (f"# {line}" for line in section))]
+    names = tuple(dict.fromkeys(_parse_argument(key.kind.item, name.lower(), f"--domain {name}") for name in domains))
+    section = ["ingress:", f"  domains: {format_flow(names) if names else key.example}"]
+    return [*format_comment(key.doc, ""), *(section if names else (f"# {line}" for line in section))]
 
 
-def _parsed(kind: Text, text: str, argument: str) -> str:
+def _parse_argument(kind: Text, text: str, argument: str) -> str:
     """Return `text` as parsed by `kind`, or raise a UsageError that quotes the command line's `argument`."""
     try:
         value: str = kind.parse(text)
@@ -223,7 +227,7 @@ def free_name(taken: set[str]) -> str:
     return f"node{number}"
 
 
-def _roles(
+def _assign_roles(
     hosts: Sequence[GivenHost], listed: Mapping[Role, Sequence[GivenHost]], *, needs_ingress: bool
 ) -> dict[Role, Sequence[GivenHost]]:
     """Return the hosts of each role, using `listed` where the operator has chosen them.
@@ -253,31 +257,31 @@ def _roles(
     }
 
 
-def _hosts(
+def _format_hosts(
     hosts: Sequence[GivenHost], roles: Mapping[Role, Sequence[GivenHost]], user: str, port: int
 ) -> Iterator[str]:
     """Yield the lines of the `hosts` section. `user` and `port` are the SSH settings that all hosts share."""
     members = {role: set(role_hosts) for role, role_hosts in roles.items()}
     zookeeper_ids = count(1)
     for host in hosts:
-        yield f"  {flow(host.name)}:"
+        yield f"  {format_flow(host.name)}:"
         if host.address != host.name:
-            yield f"    address: {flow(host.address)}"
-        yield f"    roles: {flow(tuple(role for role in members if host in members[role]))}"
+            yield f"    address: {format_flow(host.address)}"
+        yield f"    roles: {format_flow(tuple(role for role in members if host in members[role]))}"
         if host in members[Role.ZOOKEEPER]:
             yield f"    zookeeper_id: {next(zookeeper_ids)}"
-        if ssh := own_login(host, user, port):
-            yield f"    ssh: {flow(ssh)}"
+        if ssh := make_ssh_overrides(host, user, port):
+            yield f"    ssh: {format_flow(ssh)}"
 
 
-def usual_login(hosts: Sequence[GivenHost]) -> tuple[str, int]:
+def find_usual_login(hosts: Sequence[GivenHost]) -> tuple[str, int]:
     """Return the most common SSH user and the most common SSH port among the hosts."""
     user = Counter(host.user for host in hosts).most_common(1)[0][0]
     port = Counter(host.port for host in hosts).most_common(1)[0][0]
     return user, port
 
 
-def own_login(host: GivenHost, user: str, port: int) -> dict[str, object]:
+def make_ssh_overrides(host: GivenHost, user: str, port: int) -> dict[str, object]:
     """Return the `ssh` settings of a host that differ from the shared `user` and `port`. They are empty if none
     differ.
     """
@@ -287,7 +291,7 @@ def own_login(host: GivenHost, user: str, port: int) -> dict[str, object]:
     }
 
 
-def _ssh_keys(user: str, *, has_key: bool) -> dict[str, Section | str]:
+def _list_unset_ssh_keys(user: str, *, has_key: bool) -> dict[str, Section | str]:
     """Return an example value for each common key of `ssh` that is not already written, and that is of use to this
     user.
     """
@@ -296,18 +300,18 @@ def _ssh_keys(user: str, *, has_key: bool) -> dict[str, Section | str]:
     written = {"user", "sudo"} if user != "root" else {"user", "sudo", "sudo_password"}
     written |= {"key"} if has_key else set()
     return {
-        key.name: key.example or flow(key.default)
+        key.name: key.example or format_flow(key.default)
         for key in ssh.keys.values()
         if key.common and key.name not in written
     }
 
 
-def _commented(keys: dict[str, Section | str], indent: str) -> list[str]:
+def _comment_out_keys(keys: dict[str, Section | str], indent: str) -> list[str]:
     """Return the keys as comment lines that become valid YAML when `# ` is removed."""
-    return [f"{indent}# {line}" for name, kind in keys.items() for line in _usual(name, kind, "")]
+    return [f"{indent}# {line}" for name, kind in keys.items() for line in _format_common_keys(name, kind, "")]
 
 
-def _usual(name: str, kind: Section | str, indent: str) -> Iterator[str]:
+def _format_common_keys(name: str, kind: Section | str, indent: str) -> Iterator[str]:
     """Yield the YAML lines of a key. `kind` is its value, or a section whose common keys are shown with example
     values.
     """
@@ -317,9 +321,9 @@ def _usual(name: str, kind: Section | str, indent: str) -> Iterator[str]:
     yield f"{indent}{name}:"
     for key in kind.keys.values():
         if key.common and isinstance(key.kind, Section):
-            yield from _usual(key.name, key.kind, indent + "  ")
+            yield from _format_common_keys(key.name, key.kind, indent + "  ")
         elif key.common:
-            yield from _usual(key.name, key.example or flow(key.default), indent + "  ")
+            yield from _format_common_keys(key.name, key.example or format_flow(key.default), indent + "  ")
 
 
 def write_new(path: Path, text: str) -> None:
@@ -343,7 +347,7 @@ def write_new(path: Path, text: str) -> None:
         os.link(temporary, path)
         sync_folder(path.parent)
     except FileExistsError:
-        raise _exists(path) from None
+        raise _make_exists_error(path) from None
     except (OSError, ValueError) as error:
         raise UsageError(f"{path} cannot be written: {error}") from None
     finally:
@@ -354,8 +358,8 @@ def write_new(path: Path, text: str) -> None:
 def refuse_existing(path: Path) -> None:
     """Raise RefusedError if the file exists."""
     if path.exists():
-        raise _exists(path)
+        raise _make_exists_error(path)
 
 
-def _exists(path: Path) -> RefusedError:
+def _make_exists_error(path: Path) -> RefusedError:
     return RefusedError(f"{path} already exists", fix="choose another file with --output, or remove it")

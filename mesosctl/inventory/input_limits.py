@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from mesosctl.model import DeclaredCluster
 from mesosctl.model.distribution import Capability
-from mesosctl.settings.problem import nearest
+from mesosctl.settings.problem import find_closest_match
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 from mesosctl.shared.master_limits import MASTER_LIMITS
@@ -30,5 +30,5 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
                 (*path, name),
                 f"`{name}` is not a limit that can be set",
                 expected=f"one of {', '.join(adjustable)}",
-                suggestion=nearest(name, adjustable),
+                suggestion=find_closest_match(name, adjustable),
             )

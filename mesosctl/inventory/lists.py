@@ -51,15 +51,15 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
     mentions.sort(key=lambda mention: mention.mark)
 
     for mention in mentions:
-        _take_zookeeper_parts(mention, values, reader)
+        _apply_zookeeper_parts(mention, values, reader)
     mentions = [_without_service_port(mention, values, reader) for mention in mentions]
     _refuse_other_client_ports(mentions, reader)
-    if any(reader.broken((key,)) for key in LISTS.values()):
+    if any(reader.is_invalid((key,)) for key in LISTS.values()):
         reader.invalidate(("hosts", ANY))
 
     hosts: dict[str, dict[str, Any]] = {}
-    gateways = _gateways(mentions)
-    for listed in sorted(_merged(mentions, gateways, reader), key=_order):
+    gateways = _find_gateways(mentions)
+    for listed in sorted(_merge_mentions(mentions, gateways, reader), key=_make_sort_key):
         entry = listed.entry
         is_forwarded = entry.address.lower() in gateways
         name = entry.name or (forwarded_name(entry.address, entry.port) if is_forwarded else name_of(entry.address))
@@ -69,11 +69,11 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
             reader.invalidate(("hosts", ANY))
             continue
 
-        ssh = _ssh(entry)
+        ssh = _make_ssh_settings(entry)
         hosts[name] = {"address": entry.address, "roles": tuple(listed.roles), "ssh": ssh}
-        reader.place(("hosts", name), listed.mark)
+        reader.record_position(("hosts", name), listed.mark)
         for key in ssh:
-            reader.place(("hosts", name, "ssh", key), listed.mark)
+            reader.record_position(("hosts", name, "ssh", key), listed.mark)
     return hosts
 
 
@@ -88,7 +88,7 @@ def name_of(address: str) -> str:
     return f"{name}0" if name.endswith("-") else name
 
 
-def _gateways(mentions: Sequence[_Mention]) -> set[str]:
+def _find_gateways(mentions: Sequence[_Mention]) -> set[str]:
     """Return the addresses at which each SSH port leads to a different host.
 
     One kind is an address that is listed with several ports. The other is a loopback address that is always listed with
@@ -106,7 +106,7 @@ def _gateways(mentions: Sequence[_Mention]) -> set[str]:
     return forwarding | {address for address, address_ports in ports.items() if len(address_ports) > 1}
 
 
-def _take_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:
+def _apply_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:
     """Handle the extra parts of an entry that was copied from ZooKeeper's own configuration.
 
     The peer and election ports of a zoo.cfg line become those of the whole ensemble in `values`. The path of a zk://
@@ -123,8 +123,8 @@ def _take_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: Set
         reader.error(mention.mark, f"the masters do not use the path {entry.zk_path}", expected=expected)
 
     for key, port in zip(("peer_port", "election_port"), entry.peer_ports, strict=False):
-        if not reader.given(("zookeeper", key)):
-            reader.place(("zookeeper", key), mention.mark)
+        if not reader.has_value(("zookeeper", key)):
+            reader.record_position(("zookeeper", key), mention.mark)
             zookeeper = values["zookeeper"] = replace(zookeeper, **{key: port})
         elif getattr(zookeeper, key) != port:
             message = f"the ensemble's {key} is {getattr(zookeeper, key)}, not {port}"
@@ -137,11 +137,11 @@ def _without_service_port(mention: _Mention, values: dict[str, Any], reader: Set
     The install guide writes a master as HOST:5050, for example. The usual port of another service is kept as the SSH
     port, with a warning.
     """
-    port, declared = mention.entry.port, _service_ports(values)
+    port, declared = mention.entry.port, _get_service_ports(values)
     if port == declared.get(mention.role):
         return mention._replace(entry=mention.entry._replace(port=None))
 
-    roles_by_port = {number: role for ports in (_service_ports({}), declared) for role, number in ports.items()}
+    roles_by_port = {number: role for ports in (_get_service_ports({}), declared) for role, number in ports.items()}
     if port in roles_by_port:
         message = (
             f"mesosctl will connect to port {port} with SSH, but that is a usual port of {LISTS[roles_by_port[port]]}"
@@ -150,7 +150,7 @@ def _without_service_port(mention: _Mention, values: dict[str, Any], reader: Set
     return mention
 
 
-def _service_ports(values: dict[str, Any]) -> dict[Role, int]:
+def _get_service_ports(values: dict[str, Any]) -> dict[Role, int]:
     mesos = values.get("mesos", Mesos())
     return {
         Role.ZOOKEEPER: values.get("zookeeper", Zookeeper()).client_port,
@@ -174,10 +174,10 @@ def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsRea
             reader.error(server.mark, message, expected=f"its port, or `zookeeper.client_port: {port}`")
 
 
-def _merged(mentions: Sequence[_Mention], gateways: Collection[str], reader: SettingsReader) -> list[_Listed]:
+def _merge_mentions(mentions: Sequence[_Mention], gateways: Collection[str], reader: SettingsReader) -> list[_Listed]:
     """Return one host for all entries with the same address, or behind a gateway with the same address and port."""
     hosts: dict[tuple[str, int | None], _Listed] = {}
-    entries = host_entry.with_addresses([mention.entry for mention in mentions])
+    entries = host_entry.resolve_named_entries([mention.entry for mention in mentions])
     for (mark, role, _), entry in zip(mentions, entries, strict=True):
         address = entry.address.lower()
         if address in gateways and not entry.port:
@@ -189,19 +189,19 @@ def _merged(mentions: Sequence[_Mention], gateways: Collection[str], reader: Set
             reader.warning(mark, f"{entry.address} is listed twice in `{LISTS[role]}`")
         listed.roles.add(role)
         try:
-            listed.entry = host_entry.merged(listed.entry, entry)
+            listed.entry = host_entry.merge_entries(listed.entry, entry)
         except Wrong as wrong:
             reader.error(mark, wrong.message, expected=wrong.expected)
 
     # Roles that run on the masters by default do so if the inventory has no list for them.
-    implied = [role for role in ON_THE_MASTERS if not reader.given((LISTS[role],))]
+    implied = [role for role in ON_THE_MASTERS if not reader.has_value((LISTS[role],))]
     for listed in hosts.values():
         if Role.MASTER in listed.roles:
             listed.roles.update(implied)
     return list(hosts.values())
 
 
-def _order(listed: _Listed) -> tuple[bool, int, int, str, int]:
+def _make_sort_key(listed: _Listed) -> tuple[bool, int, int, str, int]:
     """Return a key that sorts the hosts with a master, ZooKeeper or Marathon first, and then by address and port."""
     is_server, port = bool(listed.roles & {Role.MASTER, Role.ZOOKEEPER, Role.MARATHON}), listed.entry.port or 0
     try:
@@ -211,7 +211,7 @@ def _order(listed: _Listed) -> tuple[bool, int, int, str, int]:
     return not is_server, address.version, int(address), "", port
 
 
-def _ssh(entry: HostEntry) -> dict[str, Any]:
+def _make_ssh_settings(entry: HostEntry) -> dict[str, Any]:
     ssh: dict[str, Any] = {}
     if entry.user:
         ssh["user"] = entry.user

@@ -12,8 +12,8 @@ from dataclasses import field
 from pathlib import Path
 
 from mesosctl.errors import Severity
-from mesosctl.inventory.assemble import assemble
-from mesosctl.inventory.checks import check
+from mesosctl.inventory.assemble import assemble_cluster
+from mesosctl.inventory.checks import check_cluster
 from mesosctl.inventory.source import Source
 from mesosctl.inventory.spec import INVENTORY, find_key_path
 from mesosctl.inventory.spec_lists import normalize_list_keys
@@ -24,7 +24,7 @@ from mesosctl.settings.problem import InvalidInventory, InventoryProblem
 from mesosctl.settings.reader import KeyPath, SettingsReader, UnplacedProblem
 from mesosctl.settings.yaml_parser import parse_yaml
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import as_it_looks, invisible_characters
+from mesosctl.support.text import as_it_looks, find_invisible_characters
 
 MAX_SIZE = 16 * 1024 * 1024
 MAX_INVISIBLE = 10
@@ -84,9 +84,9 @@ def read(
             data = file.read(MAX_SIZE + 1)
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else "not a path"
-        return _unreadable(path, f"the inventory cannot be read: {reason}")
+        return _make_unreadable_result(path, f"the inventory cannot be read: {reason}")
     if len(data) > MAX_SIZE:
-        return _unreadable(path, f"the inventory is larger than {MAX_SIZE // 1024 // 1024} MiB")
+        return _make_unreadable_result(path, f"the inventory is larger than {MAX_SIZE // 1024 // 1024} MiB")
 
     return read_bytes(
         data,
@@ -121,11 +121,11 @@ def read_bytes(
         elsewhere=find_key_path,
     )
     source = Source(path, data, reader)
-    cluster = _cluster(source.text, path, reader, alone) if source.text is not None else None
+    cluster = _parse_cluster(source.text, path, reader, alone) if source.text is not None else None
 
     # Invisible characters cause puzzling errors. To see whether they are the cause, read the text again as it looks.
     findings = list(reader.findings)
-    if source.text and (invisible := list(invisible_characters(source.lines))[:MAX_INVISIBLE]):
+    if source.text and (invisible := list(find_invisible_characters(source.lines))[:MAX_INVISIBLE]):
         invisible_places = [
             (nodes.Mark(place.line, place.column), f"{place.description}; {place.fix}") for place in invisible
         ]
@@ -147,17 +147,17 @@ def read_bytes(
             # The character may be intended, as in a password.
             findings += [UnplacedProblem(Severity.WARNING, mark, message) for mark, message in invisible_places]
 
-    problems = source.problems(findings)
+    problems = source.place_problems(findings)
     failed = any(problem.severity is Severity.ERROR for problem in problems)
-    return Loaded(None if failed else cluster, problems, tuple(reader.files), reader.lines())
+    return Loaded(None if failed else cluster, problems, tuple(reader.files), reader.get_key_lines())
 
 
-def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, str]) -> DeclaredCluster | None:
+def _parse_cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, str]) -> DeclaredCluster | None:
     """Parse, assemble and check an inventory, and report its problems to the reader.
 
     Return None if the text is not a YAML mapping. Otherwise a cluster is returned even if there are errors.
     """
-    root = parse_yaml(text, reader.malformed)
+    root = parse_yaml(text, reader.report_invalid_yaml)
     if root is None:
         if not reader.findings:
             reader.error(nodes.Mark(1, 1), "the inventory is empty", expected=INVENTORY.expected)
@@ -169,17 +169,17 @@ def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, 
             reader.findings = {mistake: None}
         return None
 
-    values = INVENTORY.values(normalize_list_keys(root), (), reader)
+    values = INVENTORY.read_values(normalize_list_keys(root), (), reader)
     if values is None:
         return None
     if alone:
         values["hosts"] = {**values.get("hosts", {}), **{name: {"address": alone[name]} for name in alone}}
 
-    cluster = assemble(values, path, reader)
-    check(cluster, reader)
+    cluster = assemble_cluster(values, path, reader)
+    check_cluster(cluster, reader)
     # Add what earlier runs have learned from the hosts.
     return learned.apply_to(cluster, learned.read(ClusterState(cluster.state_dir)))
 
 
-def _unreadable(path: Path, message: str) -> Loaded:
+def _make_unreadable_result(path: Path, message: str) -> Loaded:
     return Loaded(None, (InventoryProblem(severity=Severity.ERROR, file=path, line=0, column=0, message=message),))

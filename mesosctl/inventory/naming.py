@@ -9,11 +9,11 @@ from __future__ import annotations
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory import edit
 from mesosctl.model import DeclaredCluster, folders
-from mesosctl.model.private_files import state_folder, write_private
-from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.model.private_files import lock_state_folder, write_private
+from mesosctl.model.state import ClusterState, read_lines_or_empty
 
 
-def claim(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
+def persist_name(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
     """Write the derived name into an unnamed inventory. Return a message for the operator, or "" if there is none.
 
     For a cluster that was named in this way, also keep the list of its servers in the state folder up to date. `is_new`
@@ -23,13 +23,13 @@ def claim(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
     """
     state, servers = ClusterState(cluster.state_dir), folders.server_routes(cluster)
     is_new = is_new or cluster.origins.is_unnamed
-    if not is_new and (not state.members.exists() or set(lines_of(state.members)) == servers):
+    if not is_new and (not state.members.exists() or set(read_lines_or_empty(state.members)) == servers):
         return ""
 
-    with state_folder(state):
+    with lock_state_folder(state):
         try:
             data = edit.read(cluster.path)
-            name_in_file = edit.name_in(data)
+            name_in_file = edit.read_cluster_name(data)
             if name_in_file is None:
                 edit.write(cluster.path, edit.with_name(cluster.path, data, cluster.name))
         except (OSError, MesosctlError):

@@ -10,7 +10,7 @@ import re
 
 from mesosctl.errors import Severity
 from mesosctl.inventory.spec_lists import LISTS, suggest_entry
-from mesosctl.inventory.yaml_text import flow
+from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.settings.host_range import NUMBERS
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.reader import UnplacedProblem
@@ -30,17 +30,17 @@ def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
     content = {number: line.strip() for number, line in lines.items() if line.strip()[:1] not in ("", "#", ";")}
     if content and _SECTION.fullmatch(content[min(content)]):
         message = "this is an inventory of Ansible in the INI format; mesosctl reads YAML"
-        return UnplacedProblem(Severity.ERROR, Mark(min(content), 1), message, _as_lists(list(content.values())))
+        return UnplacedProblem(Severity.ERROR, Mark(min(content), 1), message, _suggest_lists(list(content.values())))
 
     for word in re.finditer(rf"[\w.@-]+{NUMBERS}[\w.:-]*", lines.get(syntax_error.line, "")):
         if word.start() < syntax_error.column <= word.end():
             message = "YAML needs quotes around a range inside `[…]`"
             place = Mark(syntax_error.line, word.start() + 1)
-            return UnplacedProblem(Severity.ERROR, place, message, suggestion=flow(word[0]))
+            return UnplacedProblem(Severity.ERROR, place, message, suggestion=format_flow(word[0]))
     return None
 
 
-def _as_lists(lines: list[str]) -> str:
+def _suggest_lists(lines: list[str]) -> str:
     """Return advice that shows the INI groups that are named after a role as mesosctl's lists, or else an example."""
     lists: dict[str, list[str]] = {}
     key = None
@@ -52,4 +52,4 @@ def _as_lists(lines: list[str]) -> str:
             variables = {"name": line.split()[0], **dict(re.findall(r"""(\w+)=["']?([^\s"']+)""", line))}
             lists.setdefault(key, []).append(suggest_entry(variables))
     lists = lists or {"masters": ["10.0.0.11"], "agents": ["10.0.0.21"]}
-    return "one line for each list: " + ", ".join(f"`{key}: {flow(hosts)}`" for key, hosts in lists.items())
+    return "one line for each list: " + ", ".join(f"`{key}: {format_flow(hosts)}`" for key, hosts in lists.items())

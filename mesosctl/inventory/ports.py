@@ -13,11 +13,11 @@ from dataclasses import replace
 from mesosctl.errors import Severity
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.settings.reader import KeyPath, SettingsReader
-from mesosctl.tasks.ports import ZOOKEEPER_SETTINGS, Port, is_port, listening
+from mesosctl.tasks.ports import ZOOKEEPER_SETTINGS, Port, is_port, list_listening_ports
 
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report invalid ports in `zookeeper.settings`, and all port conflicts on the hosts.
+    """Report invalid ports in `zookeeper.parse_zoo_cfg`, and all port conflicts on the hosts.
 
     Two services with the same port are reported once, with the hosts on which they clash.
     """
@@ -30,15 +30,15 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     clashes: dict[tuple[Port, Port], list[str]] = {}
     for host in cluster.hosts:
         seen: dict[int, Port] = {}
-        for port in _listening(cluster, host, reader):
+        for port in _list_listening_ports(cluster, host, reader):
             first = seen.setdefault(port.number, port)
             if first is not port:
                 clashes.setdefault((first, port), []).append(host.name)
-        _offered(cluster, host, seen, reader)
+        _check_offered_ports(cluster, host, seen, reader)
 
     for (first, second), names in clashes.items():
         # Point to a key that the inventory really sets, if there is one.
-        culprit = second if reader.given(second.path) or not reader.given(first.path) else first
+        culprit = second if reader.has_value(second.path) or not reader.has_value(first.path) else first
         shown_hosts = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
         reader.complain(
             culprit.path,
@@ -48,11 +48,11 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         )
 
 
-def _listening(cluster: DeclaredCluster, host: Host, reader: SettingsReader) -> Iterator[Port]:
+def _list_listening_ports(cluster: DeclaredCluster, host: Host, reader: SettingsReader) -> Iterator[Port]:
     """Yield the ports on which a host's services listen. The port of sshd gets the path of the key that sets it
     here.
     """
-    for port in listening(cluster, host):
+    for port in list_listening_ports(cluster, host):
         yield replace(port, path=ssh_path(host, "port", reader)) if port.program == "sshd" else port
 
 
@@ -61,10 +61,10 @@ def ssh_path(host: Host, key: str, reader: SettingsReader) -> KeyPath:
     one.
     """
     host_path = ("hosts", host.name, "ssh", key)
-    return host_path if reader.given(host_path) else ("ssh", key)
+    return host_path if reader.has_value(host_path) else ("ssh", key)
 
 
-def _offered(cluster: DeclaredCluster, host: Host, taken: dict[int, Port], reader: SettingsReader) -> None:
+def _check_offered_ports(cluster: DeclaredCluster, host: Host, taken: dict[int, Port], reader: SettingsReader) -> None:
     """Warn if an agent offers its tasks a port on which one of the host's services listens."""
     if not host.has(Role.AGENT):
         return

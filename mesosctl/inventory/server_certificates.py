@@ -29,7 +29,7 @@ _BEGIN_WITHIN_LINE = re.compile(r"[^\n\ufeff]-----BEGIN ")
 """Matches a PEM block that begins in the middle of a line. OpenSSL does not read it, although `cryptography` does."""
 
 
-def chain_flaw(pem: str) -> ChainFlaw | None:
+def find_chain_flaw(pem: str) -> ChainFlaw | None:
     """Return the first reason why HAProxy would not load this PEM file, or None if it would.
 
     The key must have no passphrase, and must belong to the first certificate. No certificate may have a weak key or a
@@ -39,7 +39,7 @@ def chain_flaw(pem: str) -> ChainFlaw | None:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-    if flaw := _wrong_layout(pem):
+    if flaw := _check_layout(pem):
         return flaw
 
     try:
@@ -57,14 +57,14 @@ def chain_flaw(pem: str) -> ChainFlaw | None:
         if not belongs_to_key[0]:
             return ChainFlaw(f"begins with {chain[0].subject.rfc4514_string()}, not with its own certificate", _LAYOUT)
         for certificate in chain:
-            if flaw := _weak_key(certificate) or _weak_signature(certificate):
+            if flaw := _check_key_size(certificate) or _check_signature(certificate):
                 return flaw
     except (ValueError, TypeError, UnsupportedAlgorithm):
         return ChainFlaw("has a certificate that cannot be read", _LAYOUT)
     return None
 
 
-def missing_issuer(pem: str) -> ChainFlaw | None:
+def find_missing_issuer(pem: str) -> ChainFlaw | None:
     """Return a flaw if the file lacks the certificate of its issuer. The file must have passed `find_chain_flaw`.
 
     HAProxy loads such a file. It works if the issuer is a root that clients trust, which cannot be known here.
@@ -81,7 +81,7 @@ def missing_issuer(pem: str) -> ChainFlaw | None:
     )
 
 
-def _wrong_layout(pem: str) -> ChainFlaw | None:
+def _check_layout(pem: str) -> ChainFlaw | None:
     """Return a flaw if a PEM block is misplaced, or if the certificate or the key is missing."""
     if misplaced := _BEGIN_WITHIN_LINE.search(pem):
         line = pem.count("\n", 0, misplaced.start()) + 1
@@ -94,7 +94,7 @@ def _wrong_layout(pem: str) -> ChainFlaw | None:
     return None
 
 
-def _weak_key(certificate: Certificate) -> ChainFlaw | None:
+def _check_key_size(certificate: Certificate) -> ChainFlaw | None:
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePublicKey
 
     key = certificate.public_key()
@@ -107,7 +107,7 @@ def _weak_key(certificate: Certificate) -> ChainFlaw | None:
     return ChainFlaw(description, f"a new certificate with a key of at least {minimum_bits} bits")
 
 
-def _weak_signature(certificate: Certificate) -> ChainFlaw | None:
+def _check_signature(certificate: Certificate) -> ChainFlaw | None:
     digest = certificate.signature_hash_algorithm
     # Nobody verifies the signature of a root, so it may be weak.
     is_root = certificate.issuer == certificate.subject

@@ -12,7 +12,7 @@ from pathlib import Path
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import SettingsReader, UnplacedProblem
-from mesosctl.support.text import decoded
+from mesosctl.support.text import decode_text
 
 LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 """Matches the line ends of YAML 1.1."""
@@ -40,26 +40,26 @@ class Source:
         self.text: str | None = None
 
         try:
-            text = decoded(data)
+            text = decode_text(data)
         except UnicodeDecodeError as error:
-            before = decoded(data[: error.start], "replace")
-            self.lines = LINE_BREAK.split(decoded(data, "replace"))
-            reader.error(_mark(before), "this is not UTF-8 text")
+            before = decode_text(data[: error.start], "replace")
+            self.lines = LINE_BREAK.split(decode_text(data, "replace"))
+            reader.error(_find_end_mark(before), "this is not UTF-8 text")
             return
 
         self.lines = LINE_BREAK.split(text)
         illegal = [match.start() for match in _ILLEGAL.finditer(text)]
         for start in illegal[:10]:
-            reader.error(_mark(text[:start]), f"the character U+{ord(text[start]):04X} is not allowed in YAML")
+            reader.error(_find_end_mark(text[:start]), f"the character U+{ord(text[start]):04X} is not allowed in YAML")
         if not illegal:
             self.text = text
 
-    def problems(self, findings: Iterable[UnplacedProblem]) -> tuple[InventoryProblem, ...]:
+    def place_problems(self, findings: Iterable[UnplacedProblem]) -> tuple[InventoryProblem, ...]:
         """Return the findings in the order of the file, each with the file, its position and the masked line."""
-        problems = [self._problem(finding) for finding in findings]
+        problems = [self._place_problem(finding) for finding in findings]
         return tuple(sorted(problems, key=lambda problem: (problem.line, problem.column, problem.message)))
 
-    def _problem(self, finding: UnplacedProblem) -> InventoryProblem:
+    def _place_problem(self, finding: UnplacedProblem) -> InventoryProblem:
         """Return one finding with its line, in which secrets are masked. A position outside the text is moved into
         it.
         """
@@ -70,7 +70,7 @@ class Source:
             column = len(text) + 1
 
         visible_length = self._hidden.get(line, len(text) + 1) - 1
-        source, caret = _masked(text[:visible_length] + (_MASK if visible_length < len(text) else ""), column - 1)
+        source, caret = _mask_secrets(text[:visible_length] + (_MASK if visible_length < len(text) else ""), column - 1)
         return InventoryProblem(
             severity=finding.severity,
             file=self.path,
@@ -84,13 +84,13 @@ class Source:
         )
 
 
-def _mark(before: str) -> Mark:
+def _find_end_mark(before: str) -> Mark:
     """Return the position right after a text."""
     lines = LINE_BREAK.split(before)
     return Mark(len(lines), len(lines[-1]) + 1)
 
 
-def _masked(line: str, caret: int) -> tuple[str, int]:
+def _mask_secrets(line: str, caret: int) -> tuple[str, int]:
     """Return the line with everything masked that may be a secret, and the position to which `caret` has moved."""
     for pattern in (_IN_FLOW if "{" in line else _IN_BLOCK, _CREDENTIALS):
         position = 0

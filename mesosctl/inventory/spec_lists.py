@@ -42,7 +42,7 @@ class HostList(ListOf):
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         """Return a (host entry, position) pair for each host in the list, or `INVALID`."""
-        items = [] if isinstance(node, nodes.Scalar) and node.null else self.items(node, path, reader)
+        items = [] if isinstance(node, nodes.Scalar) and node.null else self.read_item_nodes(node, path, reader)
         if items is None:
             return INVALID
 
@@ -80,7 +80,7 @@ def suggest_entry(variables: Mapping[str, str]) -> str:
         return ""
     name = fields.get("name", address)
     port = int(fields["port"]) if re.fullmatch(r"[0-9]{1,5}", fields.get("port", "")) else None
-    return host_entry.text(HostEntry(address, None if name == address else name, fields.get("user"), port))
+    return host_entry.format_entry(HostEntry(address, None if name == address else name, fields.get("user"), port))
 
 
 def _create_list_key(role: Role, doc: str, example: str, *synonyms: str) -> Key:
@@ -102,7 +102,7 @@ KEYS = (
 
 def are_used(reader: SettingsReader) -> bool:
     """Whether the inventory has any list of hosts, valid or not."""
-    return any(reader.given((key,)) or reader.broken((key,)) for key in LISTS.values())
+    return any(reader.has_value((key,)) or reader.is_invalid((key,)) for key in LISTS.values())
 
 
 def normalize_list_keys(root: nodes.Node) -> nodes.Node:

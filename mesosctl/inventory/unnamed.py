@@ -18,10 +18,10 @@ from itertools import count
 from pathlib import Path
 
 from mesosctl.model.record import read_cached
-from mesosctl.model.state import ClusterState, lines_of, state_home
+from mesosctl.model.state import ClusterState, read_lines_or_empty, state_home
 
 
-def provisional_name(path: Path, masters: Iterable[str]) -> str:
+def derive_provisional_name(path: Path, masters: Iterable[str]) -> str:
     """Return the name that the inventory at `path` has had before, or else a new one that no other cluster has.
 
     `masters` are the addresses of its masters.
@@ -30,23 +30,27 @@ def provisional_name(path: Path, masters: Iterable[str]) -> str:
 
     # Look for a cluster that was used with this file, and that has one of these masters among its servers.
     for inventory_list in sorted(state_home().glob(f"*/{ClusterState(Path()).inventories.name}")):
-        record = read_cached(ClusterState(inventory_list.parent)) if real_path in lines_of(inventory_list) else None
+        record = (
+            read_cached(ClusterState(inventory_list.parent))
+            if real_path in read_lines_or_empty(inventory_list)
+            else None
+        )
         if record and any(member.is_server and member.address in addresses for member in record.members):
             # The folders of several clusters with the same name are NAME, NAME+2 and so on.
             return inventory_list.parent.name.partition("+")[0]
 
-    seed = os.fsencode("\n".join((_machine_id(), real_path, *addresses)))
+    seed = os.fsencode("\n".join((_read_machine_id(), real_path, *addresses)))
     names = (f"mesos-{hashlib.sha256(b'%d %s' % (attempt, seed)).hexdigest()[:10]}" for attempt in count())
     return next(name for name in names if not _has_other_servers(ClusterState(state_home() / name), addresses))
 
 
 def _has_other_servers(state: ClusterState, masters: list[str]) -> bool:
     """Return whether a state folder belongs to a cluster that has none of these masters among its servers."""
-    servers = {route.partition(" ")[0] for route in lines_of(state.members)}
+    servers = {route.partition(" ")[0] for route in read_lines_or_empty(state.members)}
     return bool(servers) and servers.isdisjoint(masters)
 
 
-def _machine_id() -> str:
+def _read_machine_id() -> str:
     try:
         return Path("/etc/machine-id").read_text(encoding="ascii", errors="replace")
     except OSError:

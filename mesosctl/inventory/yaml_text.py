@@ -10,12 +10,12 @@ from typing import Any
 _WIDTH = 100
 
 
-def comment(text: str, indent: str) -> list[str]:
+def format_comment(text: str, indent: str) -> list[str]:
     """Return a text as wrapped comment lines."""
     return [f"{indent}# {line}" for line in textwrap.wrap(text, _WIDTH - len(indent), break_long_words=False)]
 
 
-def flow(value: Any) -> str:
+def format_flow(value: Any) -> str:
     """Return a value as YAML in flow style, that is, on one line with `[…]` for lists and `{…}` for mappings."""
     if value is None:
         return "null"
@@ -24,13 +24,13 @@ def flow(value: Any) -> str:
     if isinstance(value, (int, float)):
         return f"{value:g}" if isinstance(value, float) else str(value)
     if isinstance(value, Mapping):
-        return "{" + ", ".join(f"{flow(key)}: {flow(item)}" for key, item in value.items()) + "}"
+        return "{" + ", ".join(f"{format_flow(key)}: {format_flow(item)}" for key, item in value.items()) + "}"
     if isinstance(value, tuple | list):
-        return "[" + ", ".join(flow(item) for item in value) + "]"
-    return _text(str(value))
+        return "[" + ", ".join(format_flow(item) for item in value) + "]"
+    return _format_string(str(value))
 
 
-def _text(text: str) -> str:
+def _format_string(text: str) -> str:
     """Return a string without quotes if every YAML parser would read it as a string, and otherwise in quotes."""
     word = re.fullmatch(r"[A-Za-z/~][A-Za-z0-9_./~@+=-]*(:[A-Za-z0-9_./~@+-]+)*", text)
     address = re.fullmatch(r"[0-9]+(\.[0-9]+){3}(-[0-9.]+)?", text)

@@ -50,7 +50,7 @@ def build_image(docker: DockerEngine, tag: str, recipe: bytes, progress: Progres
     }
 
     # The classic builder needs no plug-in, and with the host's network no bridge is needed.
-    options = ["--network", "host", "--force-rm", *docker.share_of_cpu(), *options]
+    options = ["--network", "host", "--force-rm", *docker.make_cpu_share_options(), *options]
     run_step(
         docker.command("build", *options, "--tag", tag, "-"),
         phases=phases,
@@ -119,7 +119,7 @@ def remove_outdated(docker: DockerEngine, repository: str, current: set[str]) ->
                 docker.run("rmi", tag)
 
 
-def lab_file(name: str) -> bytes:
+def read_lab_file(name: str) -> bytes:
     """Return the content of a file in this package's `files` folder."""
     return resources.files("mesosctl.lab").joinpath("files", name).read_bytes()
 
@@ -133,6 +133,6 @@ def recipe_hash(*parts: str | bytes) -> str:
     return digest.hexdigest()[:12]
 
 
-def local_certificates() -> list[Path]:
+def list_local_certificates() -> list[Path]:
     """Return the CA certificates that an administrator has added to this machine."""
     return sorted(LOCAL_CERTIFICATES.glob("**/*.crt"))

@@ -56,7 +56,7 @@ class DockerEngine:
             raise DockerError(lines[-1] if lines else "failed", where=f"docker {arguments[0]}")
         return result.stdout.decode(errors="replace").rstrip("\n")
 
-    def share_of_cpu(self) -> list[str]:
+    def make_cpu_share_options(self) -> list[str]:
         """Return the docker options that give a container as much CPU time as two ordinary processes get.
 
         By default all containers share Docker's control group, which gets only as much CPU time as one process. A lab
@@ -67,7 +67,7 @@ class DockerEngine:
             return []
         return ["--cgroup-parent=/", f"--cpu-shares={2 * PROCESS_SHARES}"]
 
-    def answers(self) -> bool:
+    def is_responding(self) -> bool:
         """Return whether the engine answers `docker info`."""
         result = subprocess.run(self.command("info"), capture_output=True)
         return result.returncode == 0
@@ -81,7 +81,7 @@ class DockerEngine:
         return subprocess.run(command, input=stdin, capture_output=True, timeout=timeout)
 
 
-def archive(files: Mapping[str, bytes]) -> bytes:
+def make_tar_archive(files: Mapping[str, bytes]) -> bytes:
     """Return a tar archive for `docker cp` or `docker build`. `files` maps each path to the file's content."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as tar:
@@ -97,7 +97,7 @@ DATA = MACHINE_STATE / "docker"
 RUN = Path("/run/mesosctl-lab")
 SOCKET = RUN / "docker.sock"
 PID_FILE = RUN / "docker.pid"
-OWN = DockerEngine(f"unix://{SOCKET}")
+OWN_ENGINE = DockerEngine(f"unix://{SOCKET}")
 
 INSTALL = "apt-get install docker.io mmdebstrap debian-archive-keyring"
 PROCESS_SHARES = 1024
@@ -114,24 +114,24 @@ def require_root_and_docker() -> None:
         raise RefusedError("a lab needs a Docker engine, and docker is not installed", fix=INSTALL)
 
 
-def running_engine() -> DockerEngine | None:
+def find_running_engine() -> DockerEngine | None:
     """Return the engine that the labs use, or None if no engine is running yet.
 
     Our own engine is preferred. If it is stopped but still has labs, as after a reboot, it is started again. Otherwise
     the machine's default engine is used. Raises RefusedError if this machine cannot host a lab at all.
     """
     require_root_and_docker()
-    if SOCKET.exists() and OWN.answers():
-        return OWN
+    if SOCKET.exists() and OWN_ENGINE.is_responding():
+        return OWN_ENGINE
     if _has_labs():
-        return _start(lambda text: None)
+        return _start_own_engine(lambda text: None)
     default = DockerEngine()
-    return default if default.answers() else None
+    return default if default.is_responding() else None
 
 
-def engine(progress: Progress) -> DockerEngine:
+def ensure_engine(progress: Progress) -> DockerEngine:
     """Return the running engine, or start our own. Raises RefusedError if neither is possible."""
-    return running_engine() or _start(progress)
+    return find_running_engine() or _start_own_engine(progress)
 
 
 def stop_own_engine() -> None:
@@ -146,7 +146,7 @@ def _has_labs() -> bool:
     return containers.is_dir() and any(containers.iterdir())
 
 
-def _start(progress: Progress) -> DockerEngine:
+def _start_own_engine(progress: Progress) -> DockerEngine:
     """Start our own engine in the background, and return it once it responds.
 
     Raises RefusedError if dockerd or control groups are missing, or if dockerd exits or does not respond in time.
@@ -169,7 +169,7 @@ def _start(progress: Progress) -> DockerEngine:
         dockerd,
         f"--data-root={DATA}",
         f"--exec-root={RUN}/exec",
-        f"--host={OWN.socket}",
+        f"--host={OWN_ENGINE.socket}",
         f"--pidfile={PID_FILE}",
         "--bridge=none",
     ]
@@ -181,8 +181,8 @@ def _start(progress: Progress) -> DockerEngine:
     deadline = time.monotonic() + START_TIMEOUT
     try:
         while process.poll() is None and time.monotonic() < deadline:
-            if SOCKET.exists() and OWN.answers():
-                return OWN
+            if SOCKET.exists() and OWN_ENGINE.is_responding():
+                return OWN_ENGINE
             time.sleep(0.2)
     # dockerd runs in its own session, so Ctrl-C does not reach it.
     except BaseException:

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from mesosctl.distribution.debian import Release
 from mesosctl.errors import MesosctlError, UsageError
-from mesosctl.lab.docker import DockerEngine, DockerError, archive
+from mesosctl.lab.docker import DockerEngine, DockerError, make_tar_archive
 from mesosctl.lab.state import LabState
 from mesosctl.support.atomic_files import write_atomically
 
@@ -67,7 +67,7 @@ class Lab:
     def copy_inventory(self, path: Path) -> None:
         """Write a copy of the lab's inventory to `path`. Raises MesosctlError."""
         try:
-            write_atomically(path, self.inventory_text())
+            write_atomically(path, self.read_inventory())
         except OSError as error:
             raise MesosctlError(
                 f"the lab is up, but its inventory cannot be written: {error.strerror}",
@@ -75,7 +75,7 @@ class Lab:
                 fix=f"there is a copy in {self.state.inventory}",
             ) from error
 
-    def inventory_text(self) -> str:
+    def read_inventory(self) -> str:
         """Return the text of the inventory that `up` wrote. Raises LabError if `up` failed before writing it."""
         try:
             return self.state.inventory.read_text()
@@ -104,14 +104,16 @@ class Lab:
         """Kill all processes of the named hosts, which closes their connections. A host that is already off is
         skipped.
         """
-        each([self.host(name) for name in names], lambda host: self._if_running("kill", host))
+        run_on_hosts([self.host(name) for name in names], lambda host: self._run_docker_if_running("kill", host))
 
     def cut_power(self, *names: str) -> None:
         """Stop hosts as a power cut would. Their outgoing packets are dropped first, so other hosts only see
         silence.
         """
         drop_outgoing = ("iptables", "--table", "raw", "--insert", "OUTPUT", "--jump", "DROP")
-        each([self.host(name) for name in names], lambda host: self._if_running("exec", host, *drop_outgoing))
+        run_on_hosts(
+            [self.host(name) for name in names], lambda host: self._run_docker_if_running("exec", host, *drop_outgoing)
+        )
         self.stop(*names)
 
     def start(self, *names: str) -> None:
@@ -120,8 +122,8 @@ class Lab:
         Raises LabError for a host that does not answer within START_TIMEOUT.
         """
         hosts = [self.host(name) for name in names]
-        each(hosts, lambda host: self.docker.run("start", host.container))
-        each(hosts, lambda host: wait_for_ssh(self.docker, host))
+        run_on_hosts(hosts, lambda host: self.docker.run("start", host.container))
+        run_on_hosts(hosts, lambda host: wait_for_ssh(self.docker, host))
 
     def partition(self, left: Iterable[str], right: Iterable[str]) -> None:
         """Block all traffic between the hosts in `left` and those in `right`, until `heal` is called.
@@ -137,18 +139,18 @@ class Lab:
             cuts[host.name] = sorted({*cuts.get(host.name, ()), *(other.name for other in right_hosts)})
         for host in right_hosts:
             cuts[host.name] = sorted({*cuts.get(host.name, ()), *(other.name for other in left_hosts)})
-        self._apply(left_hosts | right_hosts, cuts)
+        self._apply_cuts(left_hosts | right_hosts, cuts)
 
     def heal(self) -> None:
         """Remove all network cuts, so that all hosts reach each other again."""
-        self._apply(self.hosts, {})
+        self._apply_cuts(self.hosts, {})
 
     def cuts(self) -> dict[str, list[str]]:
         """Return, for each host's name, the names of the hosts that it is cut off from."""
         cuts: dict[str, list[str]] = json.loads(self.state.cuts.read_text()) if self.state.cuts.exists() else {}
         return cuts
 
-    def _apply(self, hosts: Iterable[LabHost], cuts: dict[str, list[str]]) -> None:
+    def _apply_cuts(self, hosts: Iterable[LabHost], cuts: dict[str, list[str]]) -> None:
         """Store `cuts` as the lab's network cuts, and apply them on `hosts`. A host that is off applies them at
         boot.
         """
@@ -157,12 +159,12 @@ class Lab:
         def apply(host: LabHost) -> None:
             addresses = [self.host(other).address for other in cuts.get(host.name, ())]
             content = "".join(f"{address}\n" for address in addresses)
-            self.docker.run("cp", "-", f"{host.container}:/", stdin=archive({CUTS: content.encode()}))
-            self._if_running("exec", host, "lab-cuts")
+            self.docker.run("cp", "-", f"{host.container}:/", stdin=make_tar_archive({CUTS: content.encode()}))
+            self._run_docker_if_running("exec", host, "lab-cuts")
 
-        each(hosts, apply)
+        run_on_hosts(hosts, apply)
 
-    def _if_running(self, command: str, host: LabHost, *arguments: str) -> None:
+    def _run_docker_if_running(self, command: str, host: LabHost, *arguments: str) -> None:
         """Run `docker COMMAND CONTAINER ARGUMENTS…`, and ignore the error that the host's container is not running."""
         try:
             self.docker.run(command, host.container, *arguments)
@@ -182,7 +184,7 @@ class Lab:
         return ["ssh", "-F", "none", *words, "-l", user, self.host(host).address, *command]
 
 
-def each(hosts: Iterable[LabHost], action: Callable[[LabHost], object]) -> None:
+def run_on_hosts(hosts: Iterable[LabHost], action: Callable[[LabHost], object]) -> None:
     """Call `action` for all hosts in parallel. If any call fails, raise the first error once all have finished."""
     with ThreadPoolExecutor(max_workers=16) as pool:
         for future in [pool.submit(action, host) for host in hosts]:

@@ -19,14 +19,14 @@ from dataclasses import replace
 from enum import StrEnum
 from pathlib import Path
 
-from mesosctl.distribution.debian import PackageSource, Release, package_source
+from mesosctl.distribution.debian import PackageSource, Release, find_package_source
 from mesosctl.errors import RefusedError
 from mesosctl.lab.builds import (
     BUILD_LOG,
     build_image,
     has_image,
-    lab_file,
-    local_certificates,
+    list_local_certificates,
+    read_lab_file,
     recipe_hash,
     remove_outdated,
     run_step,
@@ -86,14 +86,16 @@ class ImageKind(StrEnum):
     BAKED = "baked"
 
 
-def ensure(docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release = Release.BOOKWORM) -> str:
+def ensure_debian_image(
+    docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release = Release.BOOKWORM
+) -> str:
     """Return the name of the host image of this kind and release, and build it first if it is missing or outdated.
 
     The caller must hold the lock `labs`, so that two builds do not collide. Raises BuildError or DockerError, and
     RefusedError if mmdebstrap is missing.
     """
-    source = package_source(release=release)
-    names = tags(source)
+    source = find_package_source(release=release)
+    names = compute_tags(source)
     if has_image(docker, names[kind]):
         return names[kind]
 
@@ -103,15 +105,15 @@ def ensure(docker: DockerEngine, kind: ImageKind, progress: Progress, release: R
     if kind is ImageKind.BAKED:
         _build_baked(docker, names, source, progress)
 
-    current = {tag for release in Release for tag in tags(replace(source, release=release)).values()}
+    current = {tag for release in Release for tag in compute_tags(replace(source, release=release)).values()}
     remove_outdated(docker, REPOSITORY, current)
     return names[kind]
 
 
-def tags(source: PackageSource) -> dict[ImageKind, str]:
+def compute_tags(source: PackageSource) -> dict[ImageKind, str]:
     """Return the names of the plain and the baked image that the current recipe builds from a package source."""
-    plain = f"{REPOSITORY}:plain-{_plain_recipe(source)}"
-    baked = f"{REPOSITORY}:baked-{recipe_hash(plain, _dockerfile(plain, source.release))}"
+    plain = f"{REPOSITORY}:plain-{_hash_plain_recipe(source)}"
+    baked = f"{REPOSITORY}:baked-{recipe_hash(plain, _render_baked_dockerfile(plain, source.release))}"
     return {ImageKind.PLAIN: plain, ImageKind.BAKED: baked}
 
 
@@ -120,9 +122,9 @@ def ensure_nginx(docker: DockerEngine, progress: Progress) -> str:
 
     The caller must hold the lock `labs`. Raises BuildError or DockerError, and RefusedError if mmdebstrap is missing.
     """
-    source = package_source()
-    plain = tags(source)[ImageKind.PLAIN]
-    recipe = lab_file("nginx.dockerfile").decode().replace("PLAIN", plain)
+    source = find_package_source()
+    plain = compute_tags(source)[ImageKind.PLAIN]
+    recipe = read_lab_file("nginx.dockerfile").decode().replace("PLAIN", plain)
     tag = f"{NGINX}:{recipe_hash(recipe)}"
 
     if not has_image(docker, tag):
@@ -134,18 +136,18 @@ def ensure_nginx(docker: DockerEngine, progress: Progress) -> str:
     return tag
 
 
-def _plain_recipe(source: PackageSource) -> str:
-    files = [lab_file(name) for name in ("setup.sh", "init.sh", "cuts.sh")]
-    certificates = [path.read_bytes() for path in local_certificates()]
+def _hash_plain_recipe(source: PackageSource) -> str:
+    files = [read_lab_file(name) for name in ("setup.sh", "init.sh", "cuts.sh")]
+    certificates = [path.read_bytes() for path in list_local_certificates()]
     return recipe_hash(source.release, source.sources_list, source.settings, *SERVER_PACKAGES, *files, *certificates)
 
 
-def _baked_packages(release: Release) -> str:
+def _format_baked_packages(release: Release) -> str:
     return " ".join([*BAKED_PACKAGES, *ALSO_BAKED.get(release, [])])
 
 
-def _dockerfile(plain: str, release: Release) -> str:
-    install = f"apt-get install --yes --no-install-recommends {_baked_packages(release)}"
+def _render_baked_dockerfile(plain: str, release: Release) -> str:
+    install = f"apt-get install --yes --no-install-recommends {_format_baked_packages(release)}"
     return (
         f"FROM {plain}\n"
         f"RUN apt-get update && DEBIAN_FRONTEND=noninteractive {install} "
@@ -162,7 +164,7 @@ def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress
 
     progress(f"building the plain image of {source.release} (once; takes a minute or two)")
     for leftover in MACHINE_STATE.glob("build-*"):
-        discard(leftover)
+        remove_build_folder(leftover)
     folder = Path(tempfile.mkdtemp(dir=MACHINE_STATE, prefix="build-"))
     try:
         root, archive = folder / "root", folder / "root.tar"
@@ -190,10 +192,10 @@ def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress
         run_step(["tar", "--create", "--numeric-owner", "--directory", str(root), "--file", str(archive), "."])
         run_step(docker.command("import", "--change", 'CMD ["/usr/local/sbin/lab-init"]', str(archive), tag))
     finally:
-        discard(folder)
+        remove_build_folder(folder)
 
 
-def discard(folder: Path) -> None:
+def remove_build_folder(folder: Path) -> None:
     """Delete the folder of a build. File systems that a killed build left mounted in it, such as /proc, are
     unmounted.
     """
@@ -209,13 +211,13 @@ def _place_files(root: Path, source: PackageSource) -> None:
     system.
     """
     files = {
-        "setup.sh": lab_file("setup.sh"),
-        "usr/local/sbin/lab-init": lab_file("init.sh"),
-        "usr/local/sbin/lab-cuts": lab_file("cuts.sh"),
+        "setup.sh": read_lab_file("setup.sh"),
+        "usr/local/sbin/lab-init": read_lab_file("init.sh"),
+        "usr/local/sbin/lab-cuts": read_lab_file("cuts.sh"),
         "etc/apt/sources.list": source.sources_list.encode(),
         "etc/apt/apt.conf.d/90lab": source.settings.encode(),
     }
-    for certificate in local_certificates():
+    for certificate in list_local_certificates():
         files[f"usr/local/share/ca-certificates/{certificate.name}"] = certificate.read_bytes()
     for name, content in files.items():
         path = root / name
@@ -226,7 +228,7 @@ def _place_files(root: Path, source: PackageSource) -> None:
 def _build_baked(
     docker: DockerEngine, names: Mapping[ImageKind, str], source: PackageSource, progress: Progress
 ) -> None:
-    packages = _baked_packages(source.release)
+    packages = _format_baked_packages(source.release)
     progress(f"building the baked image of {source.release} (once; takes minutes): {packages}")
-    dockerfile = _dockerfile(names[ImageKind.PLAIN], source.release)
+    dockerfile = _render_baked_dockerfile(names[ImageKind.PLAIN], source.release)
     build_image(docker, names[ImageKind.BAKED], dockerfile.encode(), progress)

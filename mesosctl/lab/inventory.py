@@ -13,7 +13,7 @@ from mesosctl.model import Role
 SERVERS = (Role.ZOOKEEPER, Role.MASTER, Role.MARATHON)
 
 
-def roles(count: int) -> list[tuple[Role, ...]]:
+def assign_roles(count: int) -> list[tuple[Role, ...]]:
     """Return the roles of each of `count` hosts, in order.
 
     The first three hosts are servers (ZooKeeper, master and Marathon), or only the first one if there are fewer than
@@ -26,7 +26,9 @@ def roles(count: int) -> list[tuple[Role, ...]]:
     return [SERVERS] * servers + [(Role.AGENT,)] * (count - servers)
 
 
-def inventory_text(name: str, addresses: Mapping[str, str], host_keys: Mapping[str, Sequence[str]], key: Path) -> str:
+def render_lab_inventory(
+    name: str, addresses: Mapping[str, str], host_keys: Mapping[str, Sequence[str]], key: Path
+) -> str:
     """Return the YAML text of a lab's inventory.
 
     `addresses` maps each host's name to its address, and `host_keys` maps it to its public host keys (`ssh-ed25519
@@ -42,7 +44,7 @@ def inventory_text(name: str, addresses: Mapping[str, str], host_keys: Mapping[s
         "hosts:",
     ]
 
-    for number, (host, host_roles) in enumerate(zip(addresses, roles(len(addresses)), strict=True), start=1):
+    for number, (host, host_roles) in enumerate(zip(addresses, assign_roles(len(addresses)), strict=True), start=1):
         lines += [
             f"  {host}:",
             f"    address: {addresses[host]}",

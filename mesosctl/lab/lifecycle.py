@@ -14,19 +14,26 @@ from collections.abc import Mapping
 from mesosctl.distribution.debian import Release
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.lab.docker import (
-    OWN,
+    OWN_ENGINE,
     DockerEngine,
     DockerError,
-    engine,
+    ensure_engine,
+    find_running_engine,
     require_root_and_docker,
-    running_engine,
     stop_own_engine,
 )
-from mesosctl.lab.hosts import Lab, LabHost, each, wait_for_ssh
-from mesosctl.lab.image import ImageKind, ensure
-from mesosctl.lab.inventory import inventory_text
-from mesosctl.lab.machine import CAP_SYS_RESOURCE, MAX_INOTIFY, has_capability, host_limit, resolv_conf, routes
-from mesosctl.lab.state import Progress, lab_state, locked
+from mesosctl.lab.hosts import Lab, LabHost, run_on_hosts, wait_for_ssh
+from mesosctl.lab.image import ImageKind, ensure_debian_image
+from mesosctl.lab.inventory import render_lab_inventory
+from mesosctl.lab.machine import (
+    CAP_SYS_RESOURCE,
+    MAX_INOTIFY,
+    has_capability,
+    list_routed_networks,
+    read_host_limit,
+    read_usable_resolv_conf,
+)
+from mesosctl.lab.state import Progress, hold_machine_lock, lab_state
 from mesosctl.lab.user_image import UserImage, ensure_host_image
 
 LABEL = "mesosctl.lab"
@@ -49,18 +56,18 @@ ff02::2\tip6-allrouters
 
 def labs() -> list[Lab]:
     """Return all labs on this machine, including incomplete ones. Raises RefusedError if it cannot run labs."""
-    docker = running_engine()
-    return [_lab(docker, name) for name in _names(docker)] if docker else []
+    docker = find_running_engine()
+    return [_inspect_lab(docker, name) for name in _list_lab_names(docker)] if docker else []
 
 
 def find(name: str) -> Lab:
     """Return the lab with this name. Raises UsageError if there is none, and RefusedError if labs cannot run here."""
-    docker = running_engine()
-    names = _names(docker) if docker else []
+    docker = find_running_engine()
+    names = _list_lab_names(docker) if docker else []
     if not docker or name not in names:
         others = f"there are: {', '.join(names)}" if names else "create one with: mesosctl lab up"
         raise UsageError(f"there is no lab {name}", fix=others)
-    return _lab(docker, name)
+    return _inspect_lab(docker, name)
 
 
 def up(
@@ -89,15 +96,15 @@ def up(
         image = ImageKind.PLAIN
 
     require_root_and_docker()  # before the lock, which only root can take
-    with locked("labs", lambda: progress("waiting for another lab to start")):
-        docker = engine(progress)
-        if name in _names(docker):
-            return _existing(_lab(docker, name), hosts, image, str(release))
+    with hold_machine_lock("labs", lambda: progress("waiting for another lab to start")):
+        docker = ensure_engine(progress)
+        if name in _list_lab_names(docker):
+            return _check_reusable(_inspect_lab(docker, name), hosts, image, str(release))
         try:
-            return _create(docker, name, hosts, image, progress, release)
+            return _create_lab(docker, name, hosts, image, progress, release)
         except BaseException:
             # Do not leave the private Docker engine running without any lab.
-            if docker == OWN and not _names(docker):
+            if docker == OWN_ENGINE and not _list_lab_names(docker):
                 stop_own_engine()
             raise
 
@@ -108,15 +115,15 @@ def down(name: str) -> bool:
     If mesosctl started a private Docker engine for labs, that engine is stopped with the last lab.
     """
     # This also refuses a machine that cannot run labs. It comes before the lock, which only root can take.
-    if not running_engine():
+    if not find_running_engine():
         lab_state(name).remove()
         return False
 
     # Look the engine up again under the lock, because the removal of another lab may have stopped it meanwhile. The
     # lock also prevents the engine from being stopped while it removes a network, after which it would not start.
-    with locked("labs", lambda: None):
-        docker = running_engine()
-        exists = docker is not None and name in _names(docker)
+    with hold_machine_lock("labs", lambda: None):
+        docker = find_running_engine()
+        exists = docker is not None and name in _list_lab_names(docker)
         if docker:
             label_filter = f"label={LABEL}={name}"
             if containers := docker.run("ps", "--all", "--quiet", "--filter", label_filter).split():
@@ -125,14 +132,14 @@ def down(name: str) -> bool:
                 docker.run("volume", "rm", "--force", *volumes)
             if networks := docker.run("network", "ls", "--quiet", "--filter", label_filter).split():
                 docker.run("network", "rm", *networks)
-            if docker == OWN and not _names(docker):
+            if docker == OWN_ENGINE and not _list_lab_names(docker):
                 stop_own_engine()
 
     lab_state(name).remove()
     return exists
 
 
-def _create(
+def _create_lab(
     docker: DockerEngine, name: str, count: int, kind: ImageKind, progress: Progress, release: Release | UserImage
 ) -> Lab:
     """Create a new lab: its image, network and containers, and then its known_hosts file and its inventory.
@@ -140,21 +147,21 @@ def _create(
     Raises RefusedError if the kernel's inotify limit does not allow `count` more hosts.
     """
     running_hosts = len(docker.run("ps", "--quiet", "--filter", f"label={LABEL}").splitlines())
-    if running_hosts + count > host_limit():
+    if running_hosts + count > read_host_limit():
         raise RefusedError(
-            f"the kernel's {MAX_INOTIFY} allows {host_limit()} lab hosts, and {running_hosts} are already running",
+            f"the kernel's {MAX_INOTIFY} allows {read_host_limit()} lab hosts, and {running_hosts} are already running",
             fix="sysctl -w fs.inotify.max_user_instances=1024 allows more",
         )
 
     if isinstance(release, UserImage):
         tag = ensure_host_image(docker, release, progress)
     else:
-        tag = ensure(docker, kind, progress, release)
+        tag = ensure_debian_image(docker, kind, progress, release)
 
     progress(f"starting {count} host{'s' if count > 1 else ''}")
     state = lab_state(name)
     state.remove()
-    public_key = state.public_key()
+    public_key = state.ensure_public_key()
     network = _create_network(docker, name)
     first_address = network.network_address + FIRST_ADDRESS
     hosts = [
@@ -167,11 +174,11 @@ def _create(
         for number in range(count)
     ]
     labels = {LABEL: name, f"{LABEL}.image": kind, f"{LABEL}.release": str(release)}
-    each(hosts, lambda host: _run_host(docker, name, host, labels, tag, public_key))
+    run_on_hosts(hosts, lambda host: _start_host_container(docker, name, host, labels, tag, public_key))
 
     progress("waiting for ssh")
-    each(hosts, lambda host: wait_for_ssh(docker, host))
-    each(hosts, lambda host: _write_hosts_file(docker, host))
+    run_on_hosts(hosts, lambda host: wait_for_ssh(docker, host))
+    run_on_hosts(hosts, lambda host: _write_hosts_file(docker, host))
 
     host_keys = {}
     for host in hosts:
@@ -180,11 +187,11 @@ def _create(
     known_hosts_lines = [f"{host.name},{host.address} {key}\n" for host in hosts for key in host_keys[host.name]]
     state.write(state.known_hosts, "".join(known_hosts_lines))
     addresses = {host.name: host.address for host in hosts}
-    state.write(state.inventory, inventory_text(name, addresses, host_keys, state.key))
+    state.write(state.inventory, render_lab_inventory(name, addresses, host_keys, state.key))
     return Lab(name=name, image=kind, hosts=tuple(hosts), docker=docker, state=state, release=str(release))
 
 
-def _run_host(
+def _start_host_container(
     docker: DockerEngine, lab: str, host: LabHost, lab_labels: Mapping[str, str], tag: str, public_key: str
 ) -> None:
     """Create and start the container of a host.
@@ -200,7 +207,7 @@ def _run_host(
         f"--name={host.container}",
         f"--hostname={host.name}",
         *(f"--label={key}={value}" for key, value in labels.items()),
-        f"--network={_network(lab)}",
+        f"--network={_format_network_name(lab)}",
         f"--ip={host.address}",
         "--restart=unless-stopped",
         "--stop-signal=SIGRTMIN+3",
@@ -209,14 +216,14 @@ def _run_host(
         "--security-opt=seccomp=unconfined",
         "--security-opt=apparmor=unconfined",
         "--cgroupns=private",
-        *docker.share_of_cpu(),
+        *docker.make_cpu_share_options(),
         "--tmpfs=/run",
         "--tmpfs=/run/lock",
         "--tmpfs=/tmp:exec",
         f"--mount={volume}",
         "--env=container=docker",
         f"--env=LAB_AUTHORIZED_KEY={public_key} mesosctl-lab-{lab}",
-        f"--env=LAB_RESOLV_CONF={resolv_conf()}",
+        f"--env=LAB_RESOLV_CONF={read_usable_resolv_conf()}",
         tag,
     )
 
@@ -231,7 +238,7 @@ def _write_hosts_file(docker: DockerEngine, host: LabHost) -> None:
     docker.run("exec", "--interactive", host.container, "sh", "-c", script, stdin=content.encode())
 
 
-def _existing(lab: Lab, count: int, kind: ImageKind, release: str) -> Lab:
+def _check_reusable(lab: Lab, count: int, kind: ImageKind, release: str) -> Lab:
     """Return an existing lab if it is complete, matches the request and all its hosts run. Else raise RefusedError."""
     removal_advice = f"remove it with: mesosctl lab down --name {lab.name}"
     if not lab.state.inventory.exists():
@@ -247,7 +254,7 @@ def _existing(lab: Lab, count: int, kind: ImageKind, release: str) -> Lab:
     return lab
 
 
-def _lab(docker: DockerEngine, name: str) -> Lab:
+def _inspect_lab(docker: DockerEngine, name: str) -> Lab:
     """Return the lab with this name, as the labels and states of its containers describe it."""
     row_format = "\t".join(
         [
@@ -276,7 +283,7 @@ def _lab(docker: DockerEngine, name: str) -> Lab:
     )
 
 
-def _names(docker: DockerEngine) -> list[str]:
+def _list_lab_names(docker: DockerEngine) -> list[str]:
     """Return the names of all labs, including those of which only a volume or a network is left."""
     names: set[str] = set()
     for command in (["ps", "--all"], ["volume", "ls"], ["network", "ls"]):
@@ -285,18 +292,18 @@ def _names(docker: DockerEngine) -> list[str]:
     return sorted(names)
 
 
-def _network(lab: str) -> str:
+def _format_network_name(lab: str) -> str:
     return f"mesosctl-{lab}"
 
 
 def _create_network(docker: DockerEngine, lab: str) -> ipaddress.IPv4Network:
     """Create the lab's network in the first subnet that neither this machine nor the engine uses."""
-    used = routes()
+    used = list_routed_networks()
     for subnet in NETWORKS.subnets(new_prefix=24):
         if any(subnet.overlaps(route) for route in used):
             continue
         try:
-            docker.run("network", "create", f"--subnet={subnet}", f"--label={LABEL}={lab}", _network(lab))
+            docker.run("network", "create", f"--subnet={subnet}", f"--label={LABEL}={lab}", _format_network_name(lab))
         except DockerError as error:
             if "overlap" not in error.what:
                 raise

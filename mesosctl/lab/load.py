@@ -11,9 +11,9 @@ from collections.abc import Sequence
 
 from mesosctl.errors import UsageError
 from mesosctl.lab.docker import DockerEngine, DockerError
-from mesosctl.lab.hosts import Lab, LabError, LabHost, each
+from mesosctl.lab.hosts import Lab, LabError, LabHost, run_on_hosts
 from mesosctl.lab.image import ensure_nginx
-from mesosctl.lab.state import Progress, locked
+from mesosctl.lab.state import Progress, hold_machine_lock
 
 NGINX = "nginx"
 """The image of the example app in the guide. If this machine has no such image, one is built from Debian's nginx."""
@@ -31,9 +31,9 @@ def load(lab: Lab, image: str, names: Sequence[str] = (), progress: Progress = l
             "no host runs a Docker engine", where=f"lab {lab.name}", fix="bootstrap the lab first, or specify the hosts"
         )
 
-    source = _source(lab.docker, image, progress)
+    source = _find_or_build_image(lab.docker, image, progress)
     progress(f"loading {image} on {', '.join(host.name for host in hosts)}")
-    each(hosts, lambda host: _load(lab, source, image, host))
+    run_on_hosts(hosts, lambda host: _copy_image_to_host(lab, source, image, host))
     return hosts
 
 
@@ -41,7 +41,7 @@ def _has_engine(lab: Lab, host: LabHost) -> bool:
     return host.running and lab.exec(host.name, ["docker", "info"]).returncode == 0
 
 
-def _source(docker: DockerEngine, image: str, progress: Progress) -> str:
+def _find_or_build_image(docker: DockerEngine, image: str, progress: Progress) -> str:
     """Return the name of the local image to copy. A missing `nginx` is built; any other missing image is an error."""
     if docker.run("images", "--quiet", image):
         return image
@@ -49,11 +49,11 @@ def _source(docker: DockerEngine, image: str, progress: Progress) -> str:
         engine = f", with DOCKER_HOST={docker.socket}" if docker.socket else ""
         fix = f"docker pull or docker build it first{engine}"
         raise UsageError(f"this machine's Docker engine has no image {image}", fix=fix)
-    with locked("labs", lambda: progress("waiting for another lab")):
+    with hold_machine_lock("labs", lambda: progress("waiting for another lab")):
         return ensure_nginx(docker, progress)
 
 
-def _load(lab: Lab, source: str, image: str, host: LabHost) -> None:
+def _copy_image_to_host(lab: Lab, source: str, image: str, host: LabHost) -> None:
     """Copy the local image `source` to a host, and name it `image` there.
 
     `docker save` is piped into `docker load`, because an image may be too large to hold in memory.

@@ -26,7 +26,7 @@ A host's systemd, D-Bus, logind and containerd take 8, and a login briefly takes
 """
 
 
-def routes() -> list[ipaddress.IPv4Network]:
+def list_routed_networks() -> list[ipaddress.IPv4Network]:
     """Return the IPv4 networks that this machine has routes to, except the default route. See /proc/net/route in
     proc(5).
     """
@@ -39,7 +39,7 @@ def routes() -> list[ipaddress.IPv4Network]:
     return networks
 
 
-def resolv_conf(files: Sequence[Path] = RESOLV_CONF) -> str:
+def read_usable_resolv_conf(files: Sequence[Path] = RESOLV_CONF) -> str:
     """Return this machine's resolv.conf for use on lab hosts, or "" if they could not reach its name servers.
 
     Docker's own name server resolves the names of the lab's hosts, which most real name servers would not. The hosts
@@ -60,6 +60,6 @@ def has_capability(number: int) -> bool:
     return bounding is not None and bool(int(bounding[1], 16) >> number & 1)
 
 
-def host_limit(file: Path = MAX_INOTIFY) -> int:
+def read_host_limit(file: Path = MAX_INOTIFY) -> int:
     """Return how many lab hosts can run before their systemd fails with "Too many open files". See inotify(7)."""
     return int(file.read_text()) // INOTIFY_PER_HOST

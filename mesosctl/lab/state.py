@@ -51,7 +51,7 @@ class LabState:
         """Write one of the lab's files atomically, with mode 0600."""
         write_private(path, content)
 
-    def public_key(self) -> str:
+    def ensure_public_key(self) -> str:
         """Return the lab's public SSH key, and generate the key pair first if there is none."""
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
         from cryptography.hazmat.primitives.serialization import (
@@ -79,7 +79,7 @@ def lab_state(name: str) -> LabState:
 
 
 @contextmanager
-def locked(name: str, on_wait: Callable[[], None]) -> Iterator[None]:
+def hold_machine_lock(name: str, on_wait: Callable[[], None]) -> Iterator[None]:
     """Hold the machine-wide lock `name`. If another process has it, call `on_wait` and then block until it is free."""
     MACHINE_STATE.mkdir(parents=True, exist_ok=True)
     with (MACHINE_STATE / f"{name}.lock").open("w") as lock:

@@ -11,18 +11,18 @@ import os
 import re
 from dataclasses import dataclass
 
-from mesosctl.distribution.debian import inherited_settings
+from mesosctl.distribution.debian import read_download_settings
 from mesosctl.errors import UsageError
 from mesosctl.lab.builds import (
     BUILD_LOG,
     build_image,
     has_image,
-    lab_file,
-    local_certificates,
+    list_local_certificates,
+    read_lab_file,
     recipe_hash,
     remove_outdated,
 )
-from mesosctl.lab.docker import DockerEngine, DockerError, archive
+from mesosctl.lab.docker import DockerEngine, DockerError, make_tar_archive
 from mesosctl.lab.image import SERVER_PACKAGES
 from mesosctl.lab.state import Progress
 
@@ -54,8 +54,8 @@ def ensure_host_image(docker: DockerEngine, image: UserImage, progress: Progress
     `labs`. Raises UsageError if the user's image is unknown or unsuitable, and BuildError or DockerError if the build
     fails.
     """
-    image_id = _local_id(docker, image) or _pull(docker, image, progress)
-    recipe = archive(_recipe(image_id))
+    image_id = _find_local_image_id(docker, image) or _pull(docker, image, progress)
+    recipe = make_tar_archive(_collect_build_files(image_id))
     repository = f"{REPOSITORY}-{recipe_hash(image.name)}"
     tag = f"{repository}:{recipe_hash(recipe)}"
     if has_image(docker, tag):
@@ -70,7 +70,7 @@ def ensure_host_image(docker: DockerEngine, image: UserImage, progress: Progress
     return tag
 
 
-def _local_id(docker: DockerEngine, image: UserImage) -> str:
+def _find_local_image_id(docker: DockerEngine, image: UserImage) -> str:
     """Return the id of the image, or "" if the Docker engine does not have it."""
     try:
         return docker.run("image", "inspect", "--format", "{{.Id}}", image.name)
@@ -90,7 +90,7 @@ def _pull(docker: DockerEngine, image: UserImage, progress: Progress) -> str:
             f"the Docker engine has no image {image}, and cannot pull it: {error.what}",
             fix=f"check the name, or docker load or build the image first{where}",
         ) from error
-    return _local_id(docker, image)
+    return _find_local_image_id(docker, image)
 
 
 def _require_package_manager(docker: DockerEngine, image: UserImage, image_id: str) -> None:
@@ -107,15 +107,15 @@ def _require_package_manager(docker: DockerEngine, image: UserImage, image_id: s
         raise UsageError(f"the image {image} has neither apt-get nor dnf", fix=fix)
 
 
-def _recipe(image_id: str) -> dict[str, bytes]:
+def _collect_build_files(image_id: str) -> dict[str, bytes]:
     """Return the Dockerfile and the files that it copies, by their paths in the build context."""
     files = {
-        "Dockerfile": lab_file("user_image.dockerfile").replace(b"IMAGE_ID", image_id.encode()),
-        "init.sh": lab_file("init.sh"),
-        "cuts.sh": lab_file("cuts.sh"),
-        "install.sh": lab_file("install.sh"),
-        "setup.sh": lab_file("setup.sh"),
+        "Dockerfile": read_lab_file("user_image.dockerfile").replace(b"IMAGE_ID", image_id.encode()),
+        "init.sh": read_lab_file("init.sh"),
+        "cuts.sh": read_lab_file("cuts.sh"),
+        "install.sh": read_lab_file("install.sh"),
+        "setup.sh": read_lab_file("setup.sh"),
         "apt-packages": "\n".join(SERVER_PACKAGES).encode(),
-        "apt.conf": inherited_settings().encode(),
+        "apt.conf": read_download_settings().encode(),
     }
-    return files | {f"certificates/{path.name}": path.read_bytes() for path in local_certificates()}
+    return files | {f"certificates/{path.name}": path.read_bytes() for path in list_local_certificates()}

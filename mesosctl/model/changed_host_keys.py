@@ -12,21 +12,21 @@ from mesosctl.model.report import HostFailure, Report
 from mesosctl.support.text import host_ranges
 
 
-def replace_command(names: Iterable[str]) -> str:
+def format_replace_command(names: Iterable[str]) -> str:
     return f"mesosctl hosts trust --replace {','.join(host_ranges(list(names)))}"
 
 
-def advice(name: str) -> str:
+def make_advice(name: str) -> str:
     """Return the advice for one host. It applies only if the stored key is not pinned in the inventory."""
     return (
         "someone may be intercepting the connection, or the host was reinstalled: ask its owner, "
-        f"compare the fingerprint, then: {replace_command([name])}"
+        f"compare the fingerprint, then: {format_replace_command([name])}"
     )
 
 
 def join_failures(report: Report) -> None:
     """Give all hosts that failed with the advice of `make_advice` one shared failure, which is shown once."""
-    names = [name for name, failure in report.failures.items() if failure.fix == advice(name)]
+    names = [name for name, failure in report.failures.items() if failure.fix == make_advice(name)]
     if len(names) < 2:
         return
 
@@ -34,7 +34,7 @@ def join_failures(report: Report) -> None:
         cause="host-key-changed",
         message="the host key has CHANGED: it is not the stored one",
         fix="someone may be intercepting the connections, or the hosts were reinstalled: ask their owner. To compare "
-        f"the new fingerprints and store them, run: {replace_command(names)}",
+        f"the new fingerprints and store them, run: {format_replace_command(names)}",
     )
     for name in names:
         report.hosts[name].failure = shared

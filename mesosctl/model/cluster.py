@@ -249,10 +249,10 @@ class DeclaredCluster:
 
     def host(self, name: str) -> Host:
         """Return the host of that name. Raise `KeyError` if there is none."""
-        return self._by_name()[name]
+        return self._index_hosts_by_name()[name]
 
     def has_host(self, name: str) -> bool:
-        return name in self._by_name()
+        return name in self._index_hosts_by_name()
 
     def list_secrets(self) -> list[Secret]:
         """Return every secret of the cluster, so that its value can be masked in output."""
@@ -269,14 +269,14 @@ class DeclaredCluster:
             secrets += self.mesos.authentication.credentials.values()
         if self.vault:
             principals = (METRICS, NAMES, *(agent_principal(host.name) for host in self.with_role(Role.AGENT)))
-            secrets += [Secret(LITERAL, self.vault.derived_passwords(name)[0]) for name in principals]
+            secrets += [Secret(LITERAL, self.vault.derive_passwords(name)[0]) for name in principals]
 
         for host in self.hosts:
             secrets += [host.key, host.ssh.password, host.ssh.passphrase, host.ssh.sudo_password]
         return [secret for secret in secrets if secret is not None]
 
     @once_per_cluster
-    def _by_name(self) -> Mapping[str, Host]:
+    def _index_hosts_by_name(self) -> Mapping[str, Host]:
         return {host.name: host for host in self.hosts}
 
 

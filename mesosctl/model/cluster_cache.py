@@ -34,7 +34,7 @@ def once_per_cluster(
     """
 
     @functools.wraps(function)
-    def remembered(cluster: Owner, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
+    def call_cached(cluster: Owner, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
         key = (function, args, *kwargs.items())
         cache: dict[Any, Any] = cluster.derived
         if key not in cache:
@@ -42,4 +42,4 @@ def once_per_cluster(
         result: Result = cache[key]
         return result
 
-    return remembered
+    return call_cached

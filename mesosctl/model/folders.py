@@ -14,19 +14,19 @@ from collections.abc import Iterable, Iterator
 from itertools import count
 
 from mesosctl.model import DeclaredCluster, Host
-from mesosctl.model.state import ClusterState, route, state_home
+from mesosctl.model.state import ClusterState, format_route, state_home
 
 
-def routes(hosts: Iterable[Host]) -> set[str]:
-    return {route(host.entry, host.ssh.address, host.ssh.jump) for host in hosts}
+def collect_routes(hosts: Iterable[Host]) -> set[str]:
+    return {format_route(host.entry, host.ssh.address, host.ssh.jump) for host in hosts}
 
 
 def server_routes(cluster: DeclaredCluster) -> set[str]:
     """Return the routes of the hosts that run ZooKeeper, a master or Marathon."""
-    return routes(host for host in cluster.hosts if host.is_server)
+    return collect_routes(host for host in cluster.hosts if host.is_server)
 
 
-def further(name: str) -> Iterator[ClusterState]:
+def generate_further_folders(name: str) -> Iterator[ClusterState]:
     """Yield NAME+2, NAME+3 and so on without end: the possible folders for another cluster with this name.
 
     They cannot clash with the first folder of another cluster, because no name contains `+`.

@@ -39,7 +39,7 @@ class KnownHosts:
         except FileNotFoundError:
             return
         for number, line in enumerate(text.splitlines(), 1):
-            self._line(line.split(), number)
+            self._add_line(line.split(), number)
 
     def lookup(self, names: Iterable[str], port: int) -> tuple[str, ...]:
         """Return the distinct keys (`type base64`) of a host that is known by any of these names at this port.
@@ -51,28 +51,28 @@ class KnownHosts:
 
     def entries(self, name: str, port: int) -> list[HostKeyEntry]:
         """Return the entries with host keys for a name or address at a port, including revoked keys."""
-        return [entry for entry in self._naming(known_name(name, port)) if not entry.authority]
+        return [entry for entry in self._find_entries(known_name(name, port)) if not entry.authority]
 
     def authorities(self, name: str, port: int) -> list[HostKeyEntry]:
         """Return the entries of the CAs for a name or address. As in OpenSSH, one without a port applies to every
         port.
         """
         names = dict.fromkeys([known_name(name, port), name.lower()])
-        return [entry for known in names for entry in self._naming(known) if entry.authority]
+        return [entry for known in names for entry in self._find_entries(known) if entry.authority]
 
     @property
     def revoked(self) -> frozenset[str]:
         """The keys that are marked `@revoked`, for any name."""
         return frozenset(self._revoked)
 
-    def _naming(self, known: str) -> list[HostKeyEntry]:
+    def _find_entries(self, known: str) -> list[HostKeyEntry]:
         """Return all entries whose names, hash or patterns match a name in the form of `known_name`."""
         entries = list(self._plain.get(known, ()))
-        entries += [entry for salt, digest, entry in self._hashed if _hash(salt, known) == digest]
+        entries += [entry for salt, digest, entry in self._hashed if _hash_name(salt, known) == digest]
         entries += [entry for patterns, entry in self._patterns if matches(known, patterns)]
         return entries
 
-    def _line(self, fields: list[str], number: int) -> None:
+    def _add_line(self, fields: list[str], number: int) -> None:
         """Index the key in one line, given as its words, by the line's names. Comments and malformed lines are
         skipped.
         """
@@ -87,14 +87,14 @@ class KnownHosts:
             self._revoked.add(entry.key)
 
         if names.startswith("|1|"):
-            self._hash_line(fields[0], entry)
+            self._add_hashed_entry(fields[0], entry)
         elif any(character in names for character in "*?!"):
             self._patterns.append((names.split(","), entry))
         else:
             for name in names.split(","):
                 self._plain.setdefault(name, []).append(entry)
 
-    def _hash_line(self, field: str, entry: HostKeyEntry) -> None:
+    def _add_hashed_entry(self, field: str, entry: HostKeyEntry) -> None:
         from base64 import b64decode
 
         try:
@@ -109,7 +109,7 @@ def known_name(name: str, port: int) -> str:
     return name.lower() if port == 22 else f"[{name.lower()}]:{port}"
 
 
-def _hash(salt: bytes, name: str) -> bytes:
+def _hash_name(salt: bytes, name: str) -> bytes:
     import hmac
 
     return hmac.digest(salt, name.encode(), "sha1")

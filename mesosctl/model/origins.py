@@ -87,7 +87,7 @@ class Origins:
     learned: Learned = Learned()
 
 
-def notes(left_out: Iterable[LeftOut]) -> list[str]:
+def describe_left_out(left_out: Iterable[LeftOut]) -> list[str]:
     """Return a sentence for each reason why defaults are left out, which lists their keys."""
     keys_by_reason: dict[tuple[str, tuple[str, ...]], list[str]] = {}
     for default in left_out:

@@ -21,7 +21,7 @@ PRIVATE = 0o600
 
 
 @contextmanager
-def state_folder(state: ClusterState) -> Iterator[None]:
+def lock_state_folder(state: ClusterState) -> Iterator[None]:
     """Hold an exclusive lock on the cluster's state folder during the block, and create the folder if it is missing.
 
     An OSError, including one from the block, is raised as MesosctlError.

@@ -22,8 +22,8 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.model.origins import Learned
-from mesosctl.model.state import ClusterState, is_noted, lines_of, namesakes, route
-from mesosctl.model.vault import Issued, Revocation, merge_revocations, unrevoked
+from mesosctl.model.state import ClusterState, format_route, is_noted, list_folders_named, read_lines_or_empty
+from mesosctl.model.vault import Issued, Revocation, drop_revoked, merge_revocations
 from mesosctl.support.frozen import frozen
 
 SERVER_ROLES = frozenset({"zookeeper", "master", "marathon"})
@@ -50,7 +50,7 @@ class Member:
     @property
     def route(self) -> str:
         ssh = self.settings.get("ssh", {})
-        return route(self.address, ssh.get("address"), ssh.get("jump"))
+        return format_route(self.address, ssh.get("address"), ssh.get("jump"))
 
     @property
     def user(self) -> str:
@@ -145,8 +145,8 @@ class Record:
 
 def merge_records(copies: Collection[Record]) -> Record:
     """Merge one or more copies into a single record. If they have diverged, the result has the members of all heads."""
-    ranked = _newest_first(copies)
-    newest, heads = ranked[0], _heads(ranked)
+    ranked = _sort_newest_first(copies)
+    newest, heads = ranked[0], _find_heads(ranked)
 
     # Where the heads disagree about a member, the newest head wins.
     members = {member.address: member for head in reversed(heads) for member in head.members}
@@ -160,27 +160,27 @@ def merge_records(copies: Collection[Record]) -> Record:
     return replace(
         newest,
         revision=max(copy.revision for copy in ranked),
-        members=by_address(members.values()),
+        members=sort_by_address(members.values()),
         changes=tuple(sorted(changes, key=lambda change: change.revision)),
         learned=replace(newest.learned, zookeeper=replace(newest.learned.zookeeper, retired=tuple(retired))),
-        issued=unrevoked(issued.values(), revoked),
+        issued=drop_revoked(issued.values(), revoked),
         revoked=revoked,
         revoked_keys=tuple(sorted({key for copy in ranked for key in copy.revoked_keys})),
         other_addresses=tuple(sorted({address for copy in ranked for address in copy.other_addresses})),
     )
 
 
-def diverged(copies: Collection[Record]) -> list[Record]:
+def find_diverged_copies(copies: Collection[Record]) -> list[Record]:
     """Return the heads if they disagree about the members or their roles. Otherwise return an empty list."""
-    heads = _heads(_newest_first(copies))
+    heads = _find_heads(_sort_newest_first(copies))
     return heads if any(head.roles != heads[0].roles for head in heads) else []
 
 
-def by_address(members: Iterable[Member]) -> tuple[Member, ...]:
+def sort_by_address(members: Iterable[Member]) -> tuple[Member, ...]:
     return tuple(sorted(members, key=lambda member: member.address))
 
 
-def _newest_first(copies: Collection[Record]) -> list[Record]:
+def _sort_newest_first(copies: Collection[Record]) -> list[Record]:
     """Return the distinct copies, sorted by their number of changes and then their revision, the highest first.
 
     Ties are broken by the JSON text, so that every control machine chooses the same copy.
@@ -188,7 +188,7 @@ def _newest_first(copies: Collection[Record]) -> list[Record]:
     return sorted(set(copies), key=lambda copy: (len(copy.changes), copy.revision, format_record(copy)), reverse=True)
 
 
-def _heads(ranked: Iterable[Record]) -> list[Record]:
+def _find_heads(ranked: Iterable[Record]) -> list[Record]:
     """Return the copies that are behind no other copy. `ranked` must be sorted newest first."""
     heads: list[Record] = []
     for copy in ranked:
@@ -221,32 +221,32 @@ def parse_record(text: str | bytes) -> Record | None:
 
 def read_cached(state: ClusterState) -> Record | None:
     """Return the copy that the control machine has cached in this state folder, or None if there is no valid one."""
-    return parse_record("".join(lines_of(state.record)))
+    return parse_record("".join(read_lines_or_empty(state.record)))
 
 
-def known_routes(state: ClusterState) -> set[str]:
+def read_known_routes(state: ClusterState) -> set[str]:
     """Return the routes to all hosts that a state folder knows of, from its `members` file and its cached record."""
     record = read_cached(state)
-    return {*lines_of(state.members), *(member.route for member in (record.members if record else ()))}
+    return {*read_lines_or_empty(state.members), *(member.route for member in (record.members if record else ()))}
 
 
-def likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterState:
+def find_likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterState:
     """Return the state folder that most likely belongs to a cluster, since several clusters may have the same name.
 
     The folder that knows the most of `routes` wins. In a tie, a folder that was imported for this inventory is
     preferred, and then one that this inventory has used before.
     """
 
-    def evidence(state: ClusterState) -> tuple[int, bool, bool]:
+    def score_folder(state: ClusterState) -> tuple[int, bool, bool]:
         is_imported, is_used = (is_noted(inventory, note) for note in (state.imported, state.inventories))
-        return len(known_routes(state) & routes), is_imported, is_used
+        return len(read_known_routes(state) & routes), is_imported, is_used
 
-    return max(namesakes(name), key=evidence)
+    return max(list_folders_named(name), key=score_folder)
 
 
-def folder_with_id(name: str, ids: Collection[str]) -> ClusterState | None:
+def find_folder_with_id(name: str, ids: Collection[str]) -> ClusterState | None:
     """Return the state folder for this cluster name whose cached record has one of `ids`, or None."""
-    for state in namesakes(name):
+    for state in list_folders_named(name):
         record = read_cached(state)
         if record and record.id in ids:
             return state

@@ -27,7 +27,7 @@ def state_home() -> Path:
     return base / "mesosctl"
 
 
-def lines_of(path: Path) -> list[str]:
+def read_lines_or_empty(path: Path) -> list[str]:
     """Return the lines of a file, or an empty list if the file is missing or cannot be read.
 
     This is meant for files that a later run writes again, so that losing one is not an error.
@@ -174,12 +174,12 @@ class ClusterState:
         return self.folder / "lock"
 
 
-def namesakes(name: str) -> list[ClusterState]:
+def list_folders_named(name: str) -> list[ClusterState]:
     """Return the state folders of all clusters with this name. The first is always NAME, even if it does not exist."""
     return [ClusterState(folder) for folder in (state_home() / name, *sorted(state_home().glob(f"{name}+*")))]
 
 
-def route(address: str, ssh_address: str | None, jump: str | None) -> str:
+def format_route(address: str, ssh_address: str | None, jump: str | None) -> str:
     """Return a host's route: its address and the way to reach it, such as "10.0.0.1 via bastion".
 
     The address alone does not identify a host, because two networks may use the same addresses.
@@ -189,4 +189,4 @@ def route(address: str, ssh_address: str | None, jump: str | None) -> str:
 
 def is_noted(inventory: Path, note: Path) -> bool:
     """Return whether the file `note`, which has one path a line, lists this inventory."""
-    return os.path.realpath(inventory) in lines_of(note)
+    return os.path.realpath(inventory) in read_lines_or_empty(note)

@@ -43,7 +43,7 @@ OBTAIN_KEY = (
 """The advice in error messages for a control machine that lacks the CA's private key."""
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([^-]*)-----END")
-_MADE = re.compile(rb" (\d{4}-\d\d-\d\d \d\d:\d\d) [0-9a-f]{8}")
+_CA_NAME_SUFFIX = re.compile(rb" (\d{4}-\d\d-\d\d \d\d:\d\d) [0-9a-f]{8}")
 """Matches the end of the name of a CA that `security/certificates.py` has created. The group is its creation time."""
 
 
@@ -70,7 +70,7 @@ class Authority(NamedTuple):
 
 # Cached, because all hosts usually send the same text.
 @functools.lru_cache(maxsize=16)
-def authorities(pem: str) -> tuple[Authority, ...]:
+def parse_authorities(pem: str) -> tuple[Authority, ...]:
     """Return the CAs in a PEM text that mesosctl has created, and skip all other certificates.
 
     The text may lack its line breaks. If any certificate is not valid base64, the result is empty.
@@ -86,7 +86,7 @@ def authorities(pem: str) -> tuple[Authority, ...]:
     return tuple(
         Authority(hashlib.sha256(der).hexdigest(), name_match[1].decode())
         for der in certificates
-        if (name_match := _MADE.search(der))
+        if (name_match := _CA_NAME_SUFFIX.search(der))
     )
 
 
@@ -132,7 +132,7 @@ class Generation:
         Because those passwords are derived, every control machine computes the same ones. They also need no place in
         the vault's file, where an earlier release of mesosctl could drop them when it rewrites the file.
         """
-        return self.passwords.get(SEED) or _derive(self.authority.key or self.passwords[MARATHON], SEED)
+        return self.passwords.get(SEED) or _derive_secret(self.authority.key or self.passwords[MARATHON], SEED)
 
 
 class Revocation(NamedTuple):
@@ -182,7 +182,7 @@ class Issued(NamedTuple):
     """The fingerprint of the CA that was in use."""
 
 
-def unrevoked(issued: Iterable[Issued], revoked: Iterable[Revocation]) -> tuple[Issued, ...]:
+def drop_revoked(issued: Iterable[Issued], revoked: Iterable[Revocation]) -> tuple[Issued, ...]:
     """Return the issued certificates that have not been revoked, sorted."""
     revoked_fingerprints = {certificate for revocation in revoked for certificate in revocation.certificates}
     return tuple(sorted(entry for entry in issued if entry.fingerprint not in revoked_fingerprints))
@@ -235,7 +235,7 @@ class Vault:
         """The keys under which certificates are stored or recorded (see `hosts`), as an ordered set."""
         return dict.fromkeys((*self.hosts, *(entry.holder for entry in self.issued)))
 
-    def certified(self, host: str) -> Certified | None:
+    def find_certificate(self, host: str) -> Certified | None:
         """Return the certificate that a host uses, or None if the vault has none for it."""
         return self.hosts.get(agent_principal(host)) or self.hosts.get(host)
 
@@ -244,7 +244,7 @@ class Vault:
         holders = self.holders
         return agent_principal(host) in holders and host not in holders
 
-    def derived_passwords(self, principal: str) -> tuple[str, ...]:
+    def derive_passwords(self, principal: str) -> tuple[str, ...]:
         """Return a principal's password in each generation, beginning with the generation in use.
 
         The principal is `METRICS`, `NAMES`, an `agent_principal` or an `ingress_principal`. A new host that takes the
@@ -254,7 +254,7 @@ class Vault:
         predecessors = sum(
             principal in (revocation.host, agent_principal(revocation.host)) for revocation in self.revoked
         )
-        return tuple(_derive(generation.seed, f"{principal} {predecessors}") for generation in self.generations)
+        return tuple(_derive_secret(generation.seed, f"{principal} {predecessors}") for generation in self.generations)
 
     @property
     def exposed_to(self) -> tuple[str, ...]:
@@ -282,7 +282,7 @@ class Vault:
 
     @property
     def authorities(self) -> tuple[Authority, ...]:
-        return authorities(self.trusted)
+        return parse_authorities(self.trusted)
 
     @property
     def passwords(self) -> Mapping[str, str]:
@@ -308,7 +308,7 @@ def fingerprint(certificate: str) -> str:
     return hashlib.sha256(base64.b64decode("".join(_CERTIFICATE.findall(certificate)))).hexdigest()
 
 
-def _derive(secret: str, purpose: str) -> str:
+def _derive_secret(secret: str, purpose: str) -> str:
     """Derive a password or a seed from `secret` with HMAC-SHA256. Each `purpose` gives a different result."""
     import hmac
 

@@ -143,7 +143,7 @@ class Operation(ABC, Generic[P, R]):
         """Return the hosts that are locked and surveyed before the plan is made."""
         return context.limit.hosts
 
-    def lost(self) -> Sequence[str]:
+    def list_lost_hosts(self) -> Sequence[str]:
         """Return the names of the hosts that must not be contacted at all."""
         return ()
 

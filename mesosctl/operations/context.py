@@ -131,7 +131,7 @@ class ClusterReader:
 
     def accepting(self, *ids: str) -> Self:
         """Return a copy in which these refusals stop nothing, because they forbid what the operation is for."""
-        return replace(self, accepted=self.accepted.waiving(*ids))
+        return replace(self, accepted=self.accepted.with_waived(*ids))
 
     # What is known
 
@@ -182,7 +182,7 @@ class ClusterReader:
 
     def check_identity(self, *, may_shrink: bool = True) -> None:
         """Raise RefusedError if a surveyed host belongs to another cluster, or if this machine is out of date."""
-        refusals = identity.refusals(self.cluster, self.facts, self.accepted, may_shrink=may_shrink)
+        refusals = identity.find_refusals(self.cluster, self.facts, self.accepted, may_shrink=may_shrink)
         if self.works_without_vault:
             refusals = [replace(refusal, may_be_accepted=True) for refusal in refusals]
         refuse(refusals, self.accepted, command=self.action if self.works_without_vault else "bootstrap")
@@ -208,7 +208,7 @@ class ClusterReader:
         with self._open_run(ApplyingRun, steps) as run:
             workflow.run_steps(run, steps, Mode(write=False, revert=revert, diff=diff), self._workflow_inputs())
 
-        self.events.ran(run.report, writes=False)
+        self.events.on_run_finished(run.report, writes=False)
         return run.report
 
     def compare_with_steps(self, steps: Sequence[Step], cluster: Cluster) -> Report:
@@ -340,7 +340,7 @@ class ClusterWriter(ClusterReader):
         with self._open_writing_run(steps, quiet=False, release_locks=release_locks) as run:
             workflow.run_steps(run, steps, Mode(write=True, revert=revert, diff=diff), self._workflow_inputs())
 
-        self.events.ran(run.report, writes=True)
+        self.events.on_run_finished(run.report, writes=True)
         return run.report
 
     def open_writing_run(self, *, release_locks: bool = False) -> AbstractContextManager[ApplyingRun]:
@@ -362,7 +362,7 @@ class ClusterWriter(ClusterReader):
         edit.write(self.cluster.path, self._add_cluster_name(text))
 
         if exported.is_exported(text):
-            self.events.warn(exported.reminder(self.cluster, edited.cluster))
+            self.events.warn(exported.make_reminder(self.cluster, edited.cluster))
         self.change_log.edited_cluster = edited.cluster
         return edited
 

@@ -28,7 +28,7 @@ class Events:
         """
         return nullcontext(Silent())
 
-    def ran(self, report: Report, *, writes: bool) -> None:
+    def on_run_finished(self, report: Report, *, writes: bool) -> None:
         """Receive the report of a run of steps that has ended. `writes` is whether the run could change hosts."""
 
     def say(self, text: str) -> None:

@@ -11,7 +11,7 @@ import operator
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from mesosctl.engine.claim_conflicts import with_occupants
+from mesosctl.engine.claim_conflicts import add_occupants
 from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step
 from mesosctl.facts.extras import Extra
@@ -50,7 +50,7 @@ class GateVerdict:
 
 def select_checks(steps: Sequence[Step], *, revert: bool) -> list[SafetyCheck]:
     """Return the safety checks that protect the components of these steps against what the steps do to them."""
-    return safety_checks.protecting(
+    return safety_checks.select_checks(
         {(name, Effect.REMOVE if revert else step.effect) for step in steps for name in step.stage.components}
     )
 
@@ -93,7 +93,7 @@ def check_run(
             servers=server_facts,
             changes_members=changes_members,
         )
-        verdict = GateVerdict(inputs=inputs, survey=survey, problems=safety_checks.judge(checks, survey))
+        verdict = GateVerdict(inputs=inputs, survey=survey, problems=safety_checks.run_checks(checks, survey))
 
     refuse(verdict.problems, accepted)
     return verdict
@@ -103,6 +103,6 @@ def _gather_extra_facts(run: Run, checks: Sequence[SafetyCheck]) -> None:
     """Gather the facts that cost a further round trip, if any of the checks needs them."""
     needs = {extra for check in checks for extra in check.needs}
     if Extra.PACKAGES in needs:
-        run.gather_extra(Extra.PACKAGES, package_removals.with_packages)
+        run.gather_extra(Extra.PACKAGES, package_removals.add_package_facts)
     if Extra.OCCUPANTS in needs:
-        run.gather_extra(Extra.OCCUPANTS, with_occupants)
+        run.gather_extra(Extra.OCCUPANTS, add_occupants)

@@ -46,13 +46,13 @@ class ZooKeeperMembers(Hook):
 
     def __init__(self, run: ApplyingRun, steps: Sequence[Step], mode: Mode) -> None:
         super().__init__(run, steps, mode)
-        self._changes = members.changes(run.cluster, run.facts) if changes_members(run, steps) else ()
+        self._changes = members.plan_changes(run.cluster, run.facts) if changes_members(run, steps) else ()
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster:
         if stage.name == CONFIGURE and self.mode.write:
             return ensemble.change_members(self.run, cluster, self._changes, self.mode)
         if stage.name == ensemble.STAGE and not self.mode.write:
-            ensemble.announce(self.run, self._changes)
+            ensemble.announce_member_changes(self.run, self._changes)
         return cluster
 
 
@@ -77,7 +77,7 @@ class ZooKeeperTls(Hook):
             if not ensemble.change_tls(self.run, cluster, phases, self.mode):
                 return None
 
-        return tls.in_phase(cluster, phases[-1]) if phases else cluster
+        return tls.with_phase(cluster, phases[-1]) if phases else cluster
 
     def after(self, cluster: Cluster) -> None:
         ensemble.change_tls(self.run, cluster, [TlsPhase.OFF], self.mode)
@@ -91,7 +91,7 @@ class ZooKeeperTls(Hook):
         run = self.run
         is_whole = set(tasks.STAGES) <= {step.stage for step in self.steps} and len(run.hosts) == len(cluster.hosts)
         if is_whole and all(run.is_alive(host.name) for host in cluster.with_role(Role.ZOOKEEPER)):
-            return tls.phases(cluster, run.facts)
+            return tls.plan_phases(cluster, run.facts)
         return []
 
 
@@ -104,9 +104,9 @@ class MarathonPrincipal(Hook):
 
         if principal.is_due(self.run, cluster):
             if self.mode.write:
-                principal.change(self.run, cluster)
+                principal.change_principal(self.run, cluster)
             else:
-                principal.announce(self.run, cluster)
+                principal.announce_change(self.run, cluster)
         return cluster
 
 

@@ -20,7 +20,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.context import ClusterReader
 from mesosctl.problems import Problem
 from mesosctl.support.addresses import is_address, is_loopback
-from mesosctl.support.text import host_list, some
+from mesosctl.support.text import host_list, list_some
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.identity import own_addresses
 from mesosctl.tasks.record import members
@@ -41,7 +41,7 @@ def find_refusals(context: ClusterReader, leaving: Collection[str], *, configure
     unlisted = [member for member in unlisted if member.name not in leaving]
 
     facts = _gather_facts(context, [members.build_host(cluster, member) for member in unlisted])
-    problems = list(membership.refusals(cluster, context.facts, facts, leaving))
+    problems = list(membership.find_refusals(cluster, context.facts, facts, leaving))
 
     # About an agent that SSH does not reach, only the masters can tell more.
     judged = {*facts, *(host for problem in problems for host in problem.hosts)}
@@ -49,7 +49,7 @@ def find_refusals(context: ClusterReader, leaving: Collection[str], *, configure
     problems += _find_agents_with_tasks(context, silent)
 
     if configures:
-        problems += membership.unreached_servers(cluster, context.unreachable)
+        problems += membership.check_new_servers_reachable(cluster, context.unreachable)
     return problems
 
 
@@ -112,7 +112,7 @@ def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
     """
     cluster, facts = context.cluster, dict(context.facts)
     facts |= _gather_facts(context, _list_possible_doubles(context))
-    if twice := list(machines.listed_twice(cluster, facts)):
+    if twice := list(machines.find_duplicate_machines(cluster, facts)):
         return twice
 
     former = [
@@ -124,7 +124,7 @@ def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
     at_former = {host.entry: answers[host.name] for host in former if host.name in answers}
     return [
         problem
-        for problem in machines.under_other_entries(cluster, facts, at_former)
+        for problem in machines.check_changed_entries(cluster, facts, at_former)
         if not context.accepted.covers(problem)
     ]
 
@@ -169,7 +169,7 @@ def _find_agents_with_tasks(context: ClusterReader, silent: Sequence[Member]) ->
     """
     if not silent:
         return
-    from mesosctl.clients.master import agent_of  # most runs ask no API
+    from mesosctl.clients.master import find_agent_of_host  # most runs ask no API
 
     try:
         with context.apis() as apis:
@@ -178,9 +178,9 @@ def _find_agents_with_tasks(context: ClusterReader, silent: Sequence[Member]) ->
         return  # this run may be what repairs the masters
 
     for member in silent:
-        agent = agent_of(members.build_host(context.cluster, member), agents)
+        agent = find_agent_of_host(members.build_host(context.cluster, member), agents)
         if not agent or not (agent.connected or agent.deactivated):  # a draining agent is reported as inactive
             continue
         if running := [task.id for task in tasks if task.agent_id == agent.id]:
-            reason = f"These tasks would keep running outside the cluster: {some(running, 'tasks')}"
-            yield membership.removed(context.cluster, member, reason)
+            reason = f"These tasks would keep running outside the cluster: {list_some(running, 'tasks')}"
+            yield membership.make_removed_member_refusal(context.cluster, member, reason)

@@ -84,7 +84,7 @@ def require_quorum_without(leaving: str) -> Precondition:
 
 def require_intact_data(context: ClusterReader) -> None:
     """Raise RefusedError if Marathon's tasks run but ZooKeeper has lost its state, unless the operator accepts that."""
-    if loss := disasters.lost_data(context.cluster, context.facts):
+    if loss := disasters.detect_lost_data(context.cluster, context.facts):
         refuse([replace(loss, may_be_accepted=True)], context.accepted)
 
 

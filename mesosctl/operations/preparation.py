@@ -41,18 +41,18 @@ def prepare_cluster_for_run(
 
     hosts_get_secrets = configures and cluster.vault and survey.facts
     if store and hosts_get_secrets:
-        vault.keep(cluster)
+        vault.store_vault(cluster)
     if store and components:
-        users.keep(cluster)
+        users.store_users(cluster)
 
     if "ssh_keys" in components:
-        choose_keys = key_files.choose_keys_for_run if makes_ssh_keys else key_files.shared
+        choose_keys = key_files.choose_keys_for_run if makes_ssh_keys else key_files.merge_keys_from_hosts
         cluster = replace(cluster, keys=choose_keys(cluster, facts, store=store))
 
     if "mesos_package" in components:
         from mesosctl.distribution import bundled  # importing it takes a sixth of most commands' start
 
-        cluster = bundled.ensure(cluster, survey.facts)
+        cluster = bundled.attach_bundles(cluster, survey.facts)
 
     if configures and survey.servers is not None:
         cluster = _keep_current_phases(cluster, survey, components)

@@ -16,7 +16,7 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
-from mesosctl.tasks.common.proxy_url import login
+from mesosctl.tasks.common.proxy_url import format_login
 
 REFUSED_LOGIN, UNREACHABLE = "proxy-login", "proxy-unreachable"
 
@@ -55,7 +55,7 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
 
     for hosts, trial in group_by_finding(trials):
         if trial.result is not TrialResult.ACCEPTED:
-            warn(context, hosts, trial)
+            warn_of_finding(context, hosts, trial)
 
 
 def list_reached_hosts(context: ClusterReader) -> list[Host]:
@@ -79,7 +79,7 @@ def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
 
 def _extract_access(proxy: Proxy) -> tuple[str, ...]:
     """Return the addresses and credentials to compare. The ftp proxy is left out, because Docker's file has none."""
-    return str(proxy.http).lower(), str(proxy.https).lower(), login(proxy)
+    return str(proxy.http).lower(), str(proxy.https).lower(), format_login(proxy)
 
 
 def _find_unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
@@ -112,7 +112,7 @@ def group_by_finding(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple
     return ((tuple(names), finding) for finding, names in hosts.items())
 
 
-def warn(context: ClusterReader, hosts: Sequence[str], finding: ProxyTrial | ProxyOverride) -> None:
+def warn_of_finding(context: ClusterReader, hosts: Sequence[str], finding: ProxyTrial | ProxyOverride) -> None:
     context.events.warn(
         f"warning: {host_list(hosts, 60)}: {finding.message}" + (f"\n  → {finding.fix}" if finding.fix else "")
     )

@@ -31,7 +31,7 @@ STEP = Step(_IDENTITY, partial(resources_of, _IDENTITY))
 """The step of a run that only brings the record up to date."""
 
 
-def next_revision(
+def compute_next_revision(
     cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], *, write: bool
 ) -> Record | None:
     """Return the record as it will be after a run that applies these components, or None if they do not affect it."""
@@ -44,7 +44,7 @@ def next_revision(
         return None
 
     now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
-    author = Author(user=lock.owner(), machine=cache.machine(cluster, create=write), time=now)
+    author = Author(user=lock.owner(), machine=cache.read_machine_token(cluster, create=write), time=now)
     return revision.plan_next_revision(cluster, facts, author, configures=configures(components))
 
 
@@ -62,7 +62,7 @@ def store_next_revision(
     because other control machines would then undo the run's changes.
     """
     servers = [host for host in identity.servers(cluster) if host.name in facts]
-    record = next_revision(cluster, facts, components, write=mode.write) if servers else None
+    record = compute_next_revision(cluster, facts, components, write=mode.write) if servers else None
     if not record:
         return cluster
 
@@ -84,7 +84,7 @@ def store_next_revision(
             name, failure = servers[0].name, failures[servers[0].name]
             what = f"the cluster's record cannot be stored: {failure.cause}: {failure.message}"
             raise MesosctlError(what, where=name, fix=failure.fix or "run this again")
-        cache.keep(cluster, record)
+        cache.store_record(cluster, record)
     return replace(cluster, record=record)
 
 

@@ -21,9 +21,9 @@ class SafetyRefusal(RefusedError):
         self.refusals = refusals
         self._command = command
         self.notes = list(notes)
-        super().__init__(self.text(f"refused, {result}"))
+        super().__init__(self.format_message(f"refused, {result}"))
 
-    def text(self, headline: str) -> str:
+    def format_message(self, headline: str) -> str:
         """Return the message, with each refusal and its remedy below the headline."""
         heading = f"{headline} (`mesosctl explain ID` has the details):"
         return "\n".join([heading, *map(self._describe, self.refusals), *(f"  {note}" for note in self.notes)])
@@ -31,10 +31,10 @@ class SafetyRefusal(RefusedError):
     def _describe(self, refusal: Problem) -> str:
         lines = [f"  - {refusal} [{refusal.id}]", f"    {refusal.fix}"]
         if refusal.may_be_accepted and self._command:
-            lines.append(f"    to do it anyway, {self.how_to_accept(refusal)}")
+            lines.append(f"    to do it anyway, {self.explain_how_to_accept(refusal)}")
         return "\n".join(lines)
 
-    def how_to_accept(self, refusal: Problem) -> str:
+    def explain_how_to_accept(self, refusal: Problem) -> str:
         # This is deliberately not a whole command to copy. It would lack the operator's arguments, and without --limit
         # it would accept the problem for more hosts.
         return f"add --accept {refusal.id} to `mesosctl {self._command}`"
@@ -47,4 +47,4 @@ def refuse(refusals: Iterable[Problem], accepted: Accepted | None = None, *, com
     """
     accepted = accepted or Accepted()
     if remaining := [refusal for refusal in refusals if not accepted.covers(refusal)]:
-        raise SafetyRefusal(remaining, command or accepted.command, notes=accepted.why_ineffective(remaining))
+        raise SafetyRefusal(remaining, command or accepted.command, notes=accepted.explain_ineffective_ids(remaining))

@@ -186,7 +186,7 @@ def _lock_and_audit(context: ClusterReader, hosts: Sequence[Host], change_log: C
     failure: BaseException | None = None
     with ExitStack() as cleanup:
         cleanup.callback(lock.release)
-        audit.begin(cluster, audit_record, mask)
+        audit.record_begin(cluster, audit_record, mask)
         try:
             yield lock
         except BaseException as error:
@@ -200,7 +200,7 @@ def _lock_and_audit(context: ClusterReader, hosts: Sequence[Host], change_log: C
             audit_record.seconds = time.monotonic() - started
 
             cleanup.callback(_unlock_hosts, context, lock)  # also if the audit log cannot be written
-            audit.end(cluster, audit_record, mask, failure)
+            audit.record_end(cluster, audit_record, mask, failure)
 
 
 def _survey_hosts(
@@ -217,7 +217,7 @@ def _survey_hosts(
     may_be_new = creates_secrets or edition_choice.is_undecided(cluster)
     witnesses = [host for host in cluster.hosts if may_be_new or host.is_server]
 
-    lost = operation.lost()
+    lost = operation.list_lost_hosts()
     context.gather_facts(hosts, [host for host in witnesses if host.name not in lost], lock=lock)
 
 
@@ -230,7 +230,7 @@ def _resolve_cluster(operation: Operation[P, R], context: ClusterReader) -> Clus
     # Once all hosts are set up, only `check` and `validate` repeat these notes.
     has_new_hosts = not all(facts.enabled for facts in context.facts.values())
     if operation.shows_left_out and has_new_hosts:
-        for note in origins.notes(context.cluster.origins.left_out):
+        for note in origins.describe_left_out(context.cluster.origins.left_out):
             context.events.warn(f"note: {note}")
     return context
 
@@ -246,13 +246,15 @@ def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader, *, 
 
     Returns the apps and jobs that depend on the cluster, so that they can be checked again afterwards.
     """
-    dependents = Dependents(context, operation.impact(plan, context), operation.lost())
+    dependents = Dependents(context, operation.impact(plan, context), operation.list_lost_hosts())
     if not plan.pending:
         return dependents
 
     # Does the inventory agree with the members in the cluster's record?
     if any(change.installs for change in plan.changes):
-        refuse(membership.find_refusals(context, operation.lost(), configures=plan.configures), context.accepted)
+        refuse(
+            membership.find_refusals(context, operation.list_lost_hosts(), configures=plan.configures), context.accepted
+        )
 
     # The dangers that only this operation has.
     operation.check(plan, context)
@@ -260,13 +262,13 @@ def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader, *, 
     if download:
         from mesosctl.distribution import tarball  # also imports everything that downloads
 
-        tarball.ensure(context.cluster)
+        tarball.ensure_declared(context.cluster)
 
     # The safety checks of the planned stages, which hold for every operation: see `workflow.check_and_prepare`.
     for change in plan.changes:
         change.check()
         if change.configures:
-            refuse(agent_changes.refusals(change.context), context.accepted)
+            refuse(agent_changes.find_agent_refusals(change.context), context.accepted)
 
     # Do apps or jobs use something that the plan takes away, such as a secret or the ingress?
     dependents.check()
@@ -302,7 +304,7 @@ def _show_plan(
 
 def _finish_without_changes(plan: Plan, context: ClusterReader, change_log: ChangeLog, *, dry_run: bool) -> None:
     if not dry_run:
-        cache.remember(context.cluster)
+        cache.store_learned(context.cluster)
     if plan.report:
         change_log.reports.append(plan.report)  # for the audit record
     _warn_of_unmatched_ids(context)
@@ -335,7 +337,7 @@ def _apply_plan(operation: Operation[P, R], plan: P, context: ClusterWriter) -> 
             raise
 
         # The exit code of a refusal promises that nothing was changed, so this one becomes a failure.
-        what = error.text("stopped before the next step") if isinstance(error, SafetyRefusal) else error.what
+        what = error.format_message("stopped before the next step") if isinstance(error, SafetyRefusal) else error.what
         raise MesosctlError(what, where=error.where, fix="\n  ".join(filter(None, (error.fix, CONTINUE)))) from None
     finally:
         if context.change_log.has_changes:
@@ -346,8 +348,8 @@ def _remember_cluster(context: ClusterWriter) -> None:
     """Store on this machine what later commands need. This comes last, so that a refused run leaves no trace."""
     cluster = context.change_log.edited_cluster or context.cluster
     try:
-        cache.remember(cluster)
-        name_note = naming.claim(cluster, is_new=context.cluster.origins.is_unnamed)
+        cache.store_learned(cluster)
+        name_note = naming.persist_name(cluster, is_new=context.cluster.origins.is_unnamed)
         edition_note = edition_choice.write_to_inventory(cluster, context.facts)
         for note in filter(None, (name_note, edition_note)):
             context.events.warn(f"note: {note}")
@@ -396,7 +398,7 @@ def _unlock_hosts(context: ClusterReader, lock: ClusterLock) -> None:
 
 def _announce_members(operation: Operation[P, R], plan: Plan, context: ClusterReader) -> None:
     if plan.configures:
-        membership.announce_changes(context, operation.lost())
+        membership.announce_changes(context, operation.list_lost_hosts())
 
 
 def _warn_of_losses(context: ClusterReader, dependents: Dependents) -> None:
@@ -418,5 +420,7 @@ def _note_new_certificates(plan: Plan) -> None:
         if not change.configures:
             continue
         for host in change.context.limit.hosts:
-            certificate_ends.note(host.address, ())
-            certificate_ends.note(host.name, certificate_expiry.declared(change.context.cluster, host))
+            certificate_ends.record_expiries(host.address, ())
+            certificate_ends.record_expiries(
+                host.name, certificate_expiry.list_declared_expiries(change.context.cluster, host)
+            )

@@ -61,7 +61,7 @@ def steps_for(limit: Limit) -> list[Step]:
 
 def ensemble_steps() -> list[Step]:
     """Return the steps that concern only ZooKeeper's servers."""
-    stages = (replace(tasks.stage("configure"), components=("zookeeper",)), tasks.stage(ensemble.STAGE))
+    stages = (replace(tasks.get_stage("configure"), components=("zookeeper",)), tasks.get_stage(ensemble.STAGE))
     return [Step(stage, partial(tasks.resources_of, stage)) for stage in stages]
 
 
@@ -78,7 +78,7 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
         cluster = record.store_next_revision(run, cluster, facts, _list_installed_components(steps, mode), mode)
 
         if inputs.bundle and not mode.revert:
-            steps = inputs.bundle.steps(steps)
+            steps = inputs.bundle.wrap_steps(steps)
         run_stages(run, steps, mode, cluster=cluster)
     except KeyboardInterrupt:
         # Ctrl-C ends the run, but its caller still gets the report, so that the operator sees what was done.
@@ -147,7 +147,7 @@ def run_stages(run: ApplyingRun, steps: Sequence[Step], mode: Mode, *, cluster: 
 
 def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cluster: Cluster) -> None:
     if not mode.write:
-        package_removals.announce(run)
+        package_removals.announce_upgrades(run)
 
     # Hooks make the changes that need several restarts in an order of their own, such as adding a ZooKeeper server.
     active_hooks = [hook(run, steps, mode) for hook in hooks.HOOKS]
@@ -171,7 +171,7 @@ def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cl
             cluster = prepared
 
         # With a single step, a drift check would save no program.
-        hosts = drift.hosts_needing(position, cluster) if len(steps) > 1 else run.alive
+        hosts = drift.find_hosts_to_change(position, cluster) if len(steps) > 1 else run.alive
         is_last = step is steps[-1] and not any(hook.has_work_after for hook in active_hooks)
         if hosts:
             _apply_stage(run, hosts, cluster, step, mode, is_last=is_last)
@@ -201,7 +201,7 @@ def _resources_for_host(
 ) -> list[Resource]:
     """Return a host's resources for a step, with the package removals that the safety checks have permitted."""
     resources: list[Resource] = []
-    for resource in package_removals.permitted(step.resources(cluster, host, facts), facts):
+    for resource in package_removals.allow_predicted_removals(step.resources(cluster, host, facts), facts):
         if start_new_services and isinstance(resource, Service) and resource.name not in facts.started:
             resources.append(replace(resource, start=True))
         else:
@@ -224,4 +224,4 @@ def _fetch_tarballs(cluster: Cluster, bundle: BundleSource | None, *, download: 
     if download:
         from mesosctl.distribution import tarball  # also imports everything that downloads
 
-        tarball.ensure(cluster)
+        tarball.ensure_declared(cluster)

@@ -13,7 +13,7 @@ from mesosctl.errors import Severity
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import SHOWN, host_list
 
-__all__ = ["Problem", "Severity", "merged"]
+__all__ = ["Problem", "Severity", "merge_problems"]
 
 
 @frozen()
@@ -50,7 +50,7 @@ class Problem:
         return ": ".join(filter(None, (self.where, self.title, self.text)))
 
 
-def merged(problems: Iterable[Problem]) -> list[Problem]:
+def merge_problems(problems: Iterable[Problem]) -> list[Problem]:
     """Merge the problems that differ only in their hosts, and keep the order."""
     hosts: dict[Problem, list[str]] = {}
     for problem in problems:

@@ -31,7 +31,7 @@ class Accepted:
     announced: Collection[Problem] = ()
     """The accepted refusals that the plan showed. Later on, their ids cover only the hosts and apps that were shown."""
 
-    def waiving(self, *ids: str) -> Accepted:
+    def with_waived(self, *ids: str) -> Accepted:
         return replace(self, waived=(*self.waived, *ids))
 
     def as_announced(self) -> Accepted:
@@ -53,15 +53,15 @@ class Accepted:
         """The typed ids that have matched no refusal."""
         return [id for id in dict.fromkeys(self.ids) if not any(_matches(id, problem) for problem in self.problems)]
 
-    def why_ineffective(self, refusals: Collection[Problem]) -> Iterator[str]:
+    def explain_ineffective_ids(self, refusals: Collection[Problem]) -> Iterator[str]:
         """Yield a message for each id given to `--accept` that is unknown, or whose refusal cannot be overridden."""
         if not self.ids:
             return
-        from mesosctl.problems.catalogue import canonical, is_known
+        from mesosctl.problems.catalogue import is_known, resolve_alias
 
-        unacceptable_ids = {canonical(refusal.id) for refusal in refusals if not refusal.may_be_accepted}
+        unacceptable_ids = {resolve_alias(refusal.id) for refusal in refusals if not refusal.may_be_accepted}
         for id in self.unmatched:
-            if canonical(id) in unacceptable_ids:
+            if resolve_alias(id) in unacceptable_ids:
                 yield f"--accept {id} has no effect: this refusal cannot be overridden"
             elif not is_known(id):
                 yield f"--accept {id} has no effect: there is no such id"

@@ -34,7 +34,7 @@ _CANONICAL = {alias: row.ids[0] for row in DECLARATIONS for alias in row.aliases
 _KNOWN = {id for row in DECLARATIONS for id in (*row.ids, *row.aliases)}
 
 
-def canonical(id: str) -> str:
+def resolve_alias(id: str) -> str:
     """Return the id that an alias stands for, and any other id unchanged."""
     return _CANONICAL.get(id, id)
 
@@ -49,7 +49,7 @@ def accepts(id: str, problem: Problem) -> bool:
 
     If the problem's id has an argument, that must match too, because it states what the operator gives up.
     """
-    return problem.may_be_accepted and canonical(id) == canonical(problem.id)
+    return problem.may_be_accepted and resolve_alias(id) == resolve_alias(problem.id)
 
 
 def explain(id: str) -> list[Declaration]:

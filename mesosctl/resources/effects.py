@@ -26,7 +26,7 @@ KINDS: dict[type[Resource], str] = {File: "file", Directory: "folder", Account: 
 """What a newly created resource of each type is called in `HostEffect.adds`."""
 
 
-def effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
+def parse_effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
     """Return the effects that these words of the host's program describe for the resource.
 
     Unknown words become one general change, which keeps their first line and never counts as an addition.
@@ -37,9 +37,12 @@ def effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
     # Bare verbs, such as "create" or "start and enable".
     clauses = words.split(" and ")
     if words in (Verb.CREATE, Verb.ADD):
-        return (HostEffect(Verb(words), _name(resource), adds=KINDS.get(type(resource), "")),)
+        return (HostEffect(Verb(words), _describe_target(resource), adds=KINDS.get(type(resource), "")),)
     if VERBS.issuperset(clauses):
-        return (*(HostEffect(Verb(verb)) for verb in clauses[:-1]), HostEffect(Verb(clauses[-1]), _name(resource)))
+        return (
+            *(HostEffect(Verb(verb)) for verb in clauses[:-1]),
+            HostEffect(Verb(clauses[-1]), _describe_target(resource)),
+        )
 
     # Verbs with package names, such as "install a b".
     parts = [clause.partition(" ") for clause in clauses]
@@ -51,11 +54,11 @@ def effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
     if isinstance(resource, Link) and words == f"link to {resource.target}":
         return (HostEffect(Verb.LINK, f"{resource.path} to {resource.target}"),)
     if words == "put the original back":
-        return (HostEffect(Verb.RESTORE, f"the original {_name(resource)}"),)
+        return (HostEffect(Verb.RESTORE, f"the original {_describe_target(resource)}"),)
     return (HostEffect(Verb.CHANGE, f"{resource.id}: {words.splitlines()[0]}"),)
 
 
-def _name(resource: Resource) -> str:
+def _describe_target(resource: Resource) -> str:
     """Return what a message calls the resource. Its kind is left out if the name and the verb make it obvious."""
     if isinstance(resource, File | FileReverted | Archive):
         return resource.path

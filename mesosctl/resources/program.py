@@ -139,7 +139,7 @@ def compile_program(
     # Set the variables that the prelude reads.
     body = [f"wants_diffs={int(mode.diff)} limit={step_timeout} dirty={_q(' '.join(sorted(dirty)))}\nopen_state\n"]
     if lock and mode.write:
-        body.append(_log_words(resources, lock))
+        body.append(_compile_log_variables(resources, lock))
     managed = [item.path for item in resources if isinstance(item, Directory) and item.entries]
     if managed and not mode.revert:
         body.append(f"managed={_q(' '.join(managed))}\n")
@@ -149,13 +149,15 @@ def compile_program(
         body.append("before_writing=1\n")
 
     if mode.revert:
-        body += _steps_back(resources)
+        body += _compile_revert_steps(resources)
     else:
-        body += _steps(resources if mode.write else [_for_checking(item, mode) for item in resources], write=mode.write)
+        body += _compile_steps(
+            resources if mode.write else [_strip_for_dry_run(item, mode) for item in resources], write=mode.write
+        )
     return assemble(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock)
 
 
-def _for_checking(item: Resource, mode: Mode) -> Resource:
+def _strip_for_dry_run(item: Resource, mode: Mode) -> Resource:
     """Return the resource without the fields that a dry run does not use.
 
     The proxy is among them, because its exported variables would also affect the checks of later stages.
@@ -172,7 +174,7 @@ def _for_checking(item: Resource, mode: Mode) -> Resource:
     return item
 
 
-def _log_words(resources: Sequence[Resource], lock: Lock) -> str:
+def _compile_log_variables(resources: Sequence[Resource], lock: Lock) -> str:
     """Return the shell variables for the host's log of changes: who makes this run, and the name of each resource."""
     by = "\t".join((lock.run, lock.owner, lock.action))
     return " ".join([f"by={_q(by)}", *(f"id_{index}={_q(item.id)}" for index, item in enumerate(resources))]) + "\n"
@@ -190,7 +192,7 @@ def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None 
         parts.append(f"releasing={'1' if unlock else ''}\ntake_lock {_words(*map(str, words))}\n")
     parts += body
     parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null; exit\n')
-    return "".join([_prelude(frozenset().union(*map(_calls, parts))), *parts])
+    return "".join([_build_prelude(frozenset().union(*map(_find_called_functions, parts))), *parts])
 
 
 def without_comments(script: str) -> str:
@@ -198,98 +200,102 @@ def without_comments(script: str) -> str:
     return re.sub(r"(?m)^[ \t]*(#.*)?\n", "", script)
 
 
-def unindented(script: str) -> str:
+def without_indentation(script: str) -> str:
     """Return a script without the tabs that begin its lines, to send less. No quoted text may depend on those tabs."""
     return re.sub(r"(?m)^\t+", "", script)
 
 
 @functools.cache
-def _library() -> tuple[str, dict[str, str]]:
+def _load_prelude() -> tuple[str, dict[str, str]]:
     """Return the prelude's top-level statements, and the definitions of its functions by name."""
     folder = importlib.resources.files(__package__)
     text = without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in PARTS))
-    return _FUNCTION.sub("", text), {match[1]: unindented(match[0]) for match in _FUNCTION.finditer(text)}
+    return _FUNCTION.sub("", text), {match[1]: without_indentation(match[0]) for match in _FUNCTION.finditer(text)}
 
 
 @functools.lru_cache(maxsize=1024)  # most steps are the same on many hosts
-def _calls(text: str) -> frozenset[str]:
+def _find_called_functions(text: str) -> frozenset[str]:
     """Return the prelude functions that this shell code may call: all whose name occurs in it as a word."""
-    return frozenset(_library()[1].keys() & _WORD.findall(text))
+    return frozenset(_load_prelude()[1].keys() & _WORD.findall(text))
 
 
 @functools.cache
-def _prelude(called: frozenset[str]) -> str:
+def _build_prelude(called: frozenset[str]) -> str:
     """Return the prelude with only the `called` functions, and those that they call in turn.
 
     Its size matters, because every program of a run carries its own copy, and bash reads it one byte at a time.
     """
-    statements, functions = _library()
-    needed = called.union(*(_calls(functions[name]) for name in called))
+    statements, functions = _load_prelude()
+    needed = called.union(*(_find_called_functions(functions[name]) for name in called))
     if needed != called:
-        return _prelude(needed)
+        return _build_prelude(needed)
     return statements + "".join(text for name, text in functions.items() if name in needed)
 
 
-def _steps(resources: Sequence[Resource], *, write: bool) -> Iterator[str]:
+def _compile_steps(resources: Sequence[Resource], *, write: bool) -> Iterator[str]:
     """Yield the shell code that checks the resources in order, and changes them if `write` is set.
 
     Consecutive files and directories are handled as one batch.
     """
-    yield _head(resources)
-    variables = _repeated_functions(resources)
+    yield _compile_query_lists(resources)
+    variables = _find_repeated_functions(resources)
     yield from (f"{name}={_q(text)}\n" for text, name in variables.items())
 
     for batched, group in groupby(enumerate(resources), key=lambda item: isinstance(item[1], File | Directory)):
         if batched:
             batch = [(index, item) for index, item in group if isinstance(item, File | Directory)]
-            yield from _batch(batch, write=write)
+            yield from _compile_batch(batch, write=write)
             continue
 
         for index, resource in group:
             if isinstance(resource, Command):
-                yield _command(resource, index, variables)
+                yield _compile_command(resource, index, variables)
                 continue
-            companions = _companions(resource, resources[index + 1 :]) if isinstance(resource, Packages) else ""
-            yield _hushed(resource, f"{_set(resource, index)}{companions}\n")
+            companions = (
+                _compile_early_packages(resource, resources[index + 1 :]) if isinstance(resource, Packages) else ""
+            )
+            yield _hide_old_content(resource, f"{_compile_apply(resource, index)}{companions}\n")
 
 
-def _repeated_functions(resources: Sequence[Resource]) -> dict[str, str]:
+def _find_repeated_functions(resources: Sequence[Resource]) -> dict[str, str]:
     """Find the function definitions that occur in several `Command` scripts, and map each to a variable name.
 
     The program then carries each only once, in that variable. The definitions stay text, which each command evaluates
     in its own subshell, so their names cannot clash.
     """
     scripts = (script for item in resources if isinstance(item, Command) for script in (item.check, item.apply))
-    counts = Counter(definitions for script in scripts for definitions in _pieces(script)[1::2])
+    counts = Counter(definitions for script in scripts for definitions in _split_at_functions(script)[1::2])
     return {text: f"functions_{number}" for number, (text, count) in enumerate(counts.items()) if count > 1}
 
 
 @functools.lru_cache(maxsize=256)
-def _pieces(script: str) -> Sequence[str]:
+def _split_at_functions(script: str) -> Sequence[str]:
     """Split a script into pieces. Those at odd indices are series of function definitions."""
     return _FUNCTIONS.split(script)
 
 
-def _command(item: Command, index: int, variables: Mapping[str, str]) -> str:
+def _compile_command(item: Command, index: int, variables: Mapping[str, str]) -> str:
     """Return the call for a `Command`. Repeated function definitions are replaced by their `variables`."""
 
     def word(script: str) -> str:
-        return "".join(f'"${variables[piece]}"' if piece in variables else _q(piece) for piece in _pieces(script))
+        return "".join(
+            f'"${variables[piece]}"' if piece in variables else _q(piece) for piece in _split_at_functions(script)
+        )
 
     plain = " 1" if _PLAIN_CHECK.fullmatch(item.check) else ""
     return f"command_ {index} {word(item.check)} {word(item.apply)} {_q(_services(item))}{plain}\n"
 
 
-def _head(resources: Sequence[Resource]) -> str:
+def _compile_query_lists(resources: Sequence[Resource]) -> str:
     """Return the shell variables that list all paths and all packages, so that their state can be read at once."""
-    paths = [_path(item.path) for item in resources if isinstance(item, File | Directory)]
+    paths = [_safe_path(item.path) for item in resources if isinstance(item, File | Directory)]
     packages = [item for item in resources if isinstance(item, Packages)]
     has_one_manager = len({item.manager for item in packages}) == 1
     names = [name for item in packages for name in item.names] if has_one_manager else []
     return f"all_paths={_q(' '.join(paths))} all_packages={_q(' '.join(names))}\n"
 
 
-def _companions(first: Packages, later: Sequence[Resource]) -> str:
+def _compile_early_packages(first: Packages, later: Sequence[Resource]) -> str:
     """Return extra arguments for the `packages` call of `first`: the later packages that can be installed with it.
 
     Only apt gets any. With dnf, installing Python may upgrade OpenSSL and break sshd, which must not happen before the
@@ -308,7 +314,7 @@ def _companions(first: Packages, later: Sequence[Resource]) -> str:
     return arguments
 
 
-def _steps_back(resources: Sequence[Resource]) -> Iterator[str]:
+def _compile_revert_steps(resources: Sequence[Resource]) -> Iterator[str]:
     """Yield the shell code that undoes the resources, from last to first.
 
     Services that mesosctl does not own, but whose configuration it changes (a running Docker), come last. They are
@@ -318,20 +324,24 @@ def _steps_back(resources: Sequence[Resource]) -> Iterator[str]:
     foreign_services = [item for item in indexed if isinstance(item[1], Service) and item[1].only_if_installed]
     own = [item for item in reversed(indexed) if item not in foreign_services]
     for index, resource in [*own, *foreign_services]:
-        undone = replace(resource, notify=resource.notified(revert=True))
-        yield _hushed(undone, f"{_revert(undone, index)}\n")
+        undone = replace(resource, notify=resource.list_notified(revert=True))
+        yield _hide_old_content(undone, f"{_compile_revert(undone, index)}\n")
 
 
-def _batch(batch: list[tuple[int, File | Directory]], *, write: bool) -> Iterator[str]:
+def _compile_batch(batch: list[tuple[int, File | Directory]], *, write: bool) -> Iterator[str]:
     """Yield the calls for a batch of files and directories. `flush` moves the new files into place together."""
-    yield f"files {_q(' '.join(_path(item.path) for _, item in batch))}\n"
+    yield f"files {_q(' '.join(_safe_path(item.path) for _, item in batch))}\n"
     for index, item in batch:
-        yield _directory(item, index) if isinstance(item, Directory) else _hushed(item, _file(item, index, write))
+        yield (
+            _compile_directory(item, index)
+            if isinstance(item, Directory)
+            else _hide_old_content(item, _compile_file(item, index, write))
+        )
     if write:
         yield "flush\n"
 
 
-def _hushed(item: Resource, step: str) -> str:
+def _hide_old_content(item: Resource, step: str) -> str:
     """Return the call `step`, wrapped so that it does not print the old content if that is secret or not needed.
 
     It is not needed for a `FileReverted`.
@@ -340,18 +350,20 @@ def _hushed(item: Resource, step: str) -> str:
     return f"hush=1\n{step}hush=\n" if hush else step
 
 
-def _directory(item: Directory, index: int) -> str:
-    words = _words(_mode(item), _owner(item), _path(item.path), _services(item), entry_words(item.entries))
+def _compile_directory(item: Directory, index: int) -> str:
+    words = _words(
+        _format_mode(item), _owner(item), _safe_path(item.path), _services(item), format_entries(item.entries)
+    )
     return f"put_directory {index} {words}\n"
 
 
 @functools.lru_cache(maxsize=1024)  # most files are the same on many hosts
-def _file(item: File, index: int, write: bool) -> str:
+def _compile_file(item: File, index: int, write: bool) -> str:
     """Return the code that checks a file and, with `write`, writes it to the temporary file `$t` if it differs."""
-    digest, mode, owner = hashlib.sha256(item.content.encode()).hexdigest(), _mode(item), _owner(item)
+    digest, mode, owner = hashlib.sha256(item.content.encode()).hexdigest(), _format_mode(item), _owner(item)
     # A new file gets its mode from the umask if possible, which saves starting chmod.
     umask = 0o666 & ~int(mode, 8) if int(mode, 8) & ~0o666 == 0 else 0o077
-    words = _words(digest, mode, owner, _path(item.path), _escaped(item.path), _services(item), f"{umask:03o}")
+    words = _words(digest, mode, owner, _safe_path(item.path), _escape_path(item.path), _services(item), f"{umask:03o}")
     if not write:
         return f"put_file {index} {words}\n"
 
@@ -361,7 +373,7 @@ def _file(item: File, index: int, write: bool) -> str:
     return f"if put_file {index} {words}; then\n{' && '.join(steps)}\nwritten $? {index}\nfi\n"
 
 
-def _mode(item: File | Directory) -> str:
+def _format_mode(item: File | Directory) -> str:
     """The mode as `stat -c %a` prints it."""
     return item.mode.lstrip("0") or "0"
 
@@ -383,14 +395,14 @@ def _services(item: Resource) -> str:
     return " ".join(item.notify)
 
 
-def _path(path: str) -> str:
+def _safe_path(path: str) -> str:
     """Return the path unchanged. Raises ValueError if it could not be used unquoted."""
     if not SAFE_PATH.fullmatch(path):
         raise ValueError(f"unsafe path {path!r}")
     return path
 
 
-def entry_words(entries: Sequence[str]) -> str:
+def format_entries(entries: Sequence[str]) -> str:
     """Return `Directory.entries` as the prelude expects them.
 
     Raises ValueError for an unsafe pattern, such as one that could match the directory itself or everything in it.
@@ -401,138 +413,138 @@ def entry_words(entries: Sequence[str]) -> str:
     return " ".join(entries)
 
 
-def _escaped(path: str) -> str:
+def _escape_path(path: str) -> str:
     """Return the file name under which the host keeps the original of a path."""
     return path.replace("/", "%")
 
 
-def _pattern(key: str) -> str:
+def _escape_regex(key: str) -> str:
     """Return a basic regular expression that matches the key literally."""
     return re.sub(r"([.\[\]*^$/\\])", r"\\\1", key)
 
 
-def block_text(item: Block) -> str:
+def format_block(item: Block) -> str:
     """Return the block as it stands in the file, with its markers but no final newline, or "" if it is empty."""
-    begin, end = _markers(item)
+    begin, end = _format_markers(item)
     content = item.content.rstrip("\n")
     return f"{begin}\n{content}\n{end}" if content else ""
 
 
-def _markers(item: Block) -> tuple[str, str]:
+def _format_markers(item: Block) -> tuple[str, str]:
     return f"{item.comment} BEGIN mesosctl {item.name}", f"{item.comment} END mesosctl {item.name}"
 
 
-def _block(item: Block, text: str, index: int) -> str:
-    begin, end = _markers(item)
-    words = _words(_path(item.path), item.name, begin, end, text, item.mode, _owner(item), _services(item))
+def _compile_block(item: Block, text: str, index: int) -> str:
+    begin, end = _format_markers(item)
+    words = _words(_safe_path(item.path), item.name, begin, end, text, item.mode, _owner(item), _services(item))
     return f"block {index} {words}"
 
 
 @functools.singledispatch
-def _set(resource: Resource, index: int) -> str:
+def _compile_apply(resource: Resource, index: int) -> str:
     """Return the prelude call that applies a resource. The functions below register one for each type."""
     raise TypeError(f"no program for {type(resource).__name__}")
 
 
 @functools.singledispatch
-def _revert(resource: Resource, index: int) -> str:
+def _compile_revert(resource: Resource, index: int) -> str:
     """Return the prelude call that undoes a resource. The functions below register one for each type."""
     raise TypeError(f"no program for {type(resource).__name__}")
 
 
-@_revert.register(File)
-@_revert.register(Link)
-@_revert.register(FileReverted)
-@_set.register
+@_compile_revert.register(File)
+@_compile_revert.register(Link)
+@_compile_revert.register(FileReverted)
+@_compile_apply.register
 def _(item: FileReverted, index: int) -> str:
-    return f"restore {index} {_words(_path(item.path), _escaped(item.path), _services(item))}"
+    return f"restore {index} {_words(_safe_path(item.path), _escape_path(item.path), _services(item))}"
 
 
-@_revert.register
+@_compile_revert.register
 def _(item: Directory, index: int) -> str:
-    return f"undirectory {index} {_words(_path(item.path), entry_words(item.entries))}"
+    return f"undirectory {index} {_words(_safe_path(item.path), format_entries(item.entries))}"
 
 
-@_set.register
+@_compile_apply.register
 def _(item: Block, index: int) -> str:
-    return _block(item, block_text(item), index)
+    return _compile_block(item, format_block(item), index)
 
 
-@_revert.register
+@_compile_revert.register
 def _(item: Block, index: int) -> str:
-    return _block(item, "", index)
+    return _compile_block(item, "", index)
 
 
-@_set.register
+@_compile_apply.register
 def _(item: SettingLine, index: int) -> str:
     line = f"{item.key}={item.value}"
-    return f"setting {index} {_words(_path(item.path), item.key, line, _pattern(item.key), _services(item))}"
+    return f"setting {index} {_words(_safe_path(item.path), item.key, line, _escape_regex(item.key), _services(item))}"
 
 
-@_revert.register
+@_compile_revert.register
 def _(item: SettingLine, index: int) -> str:
-    return f"unsetting {index} {_words(_path(item.path), item.key, _pattern(item.key), _services(item))}"
+    return f"unsetting {index} {_words(_safe_path(item.path), item.key, _escape_regex(item.key), _services(item))}"
 
 
-@_set.register
+@_compile_apply.register
 def _(item: Link, index: int) -> str:
-    return f"link {index} {_words(_path(item.path), item.target, _services(item))}"
+    return f"link {index} {_words(_safe_path(item.path), item.target, _services(item))}"
 
 
-@_set.register
+@_compile_apply.register
 def _(item: Account, index: int) -> str:
     return f"account {index} {_words(item.name, item.home)}"
 
 
-@_revert.register
+@_compile_revert.register
 def _(item: Account, index: int) -> str:
     return f"say {index} ok kept"
 
 
-@_set.register
+@_compile_apply.register
 def _(item: Packages, index: int) -> str:
     local = f"local_source={_q(item.local_source)}; " if item.local_source else ""
     words = _words(item.manager, " ".join(item.names), " ".join(item.may_remove), _services(item))
-    return f"{_exports(item)}{local}packages {index} {words}"
+    return f"{_format_exports(item)}{local}packages {index} {words}"
 
 
-@_revert.register
+@_compile_revert.register
 def _(item: Packages, index: int) -> str:
     return f"unpackages {index} {_words(item.manager, ' '.join(item.names))}"
 
 
-@_set.register
+@_compile_apply.register
 def _(item: PackageVersions, index: int) -> str:
     versions = " ".join(f"{name}={version}" for name, version in item.versions)
-    return f"{_exports(item)}package_versions {index} {_words(item.manager, versions, _services(item))}"
+    return f"{_format_exports(item)}package_versions {index} {_words(item.manager, versions, _services(item))}"
 
 
-@_revert.register
+@_compile_revert.register
 def _(item: PackageVersions, index: int) -> str:
     return f"say {index} ok kept"
 
 
-@_set.register
+@_compile_apply.register
 def _(item: Updates, index: int) -> str:
-    return f"{_exports(item)}os_updates {index} {_words(item.manager, ' '.join(item.held))}"
+    return f"{_format_exports(item)}os_updates {index} {_words(item.manager, ' '.join(item.held))}"
 
 
-def _exports(item: Packages | PackageVersions | Updates) -> str:
+def _format_exports(item: Packages | PackageVersions | Updates) -> str:
     """Return the shell code that exports the proxy variables for the package manager."""
     return "".join(f"export {name}={_q(value)}; " for name, value in item.proxy)
 
 
-@_set.register
+@_compile_apply.register
 def _(item: Archive, index: int) -> str:
-    return f"archive {index} {_words(item.sha256, _path(item.path), _owner(item), _services(item), item.warm_up)}"
+    return f"archive {index} {_words(item.sha256, _safe_path(item.path), _owner(item), _services(item), item.warm_up)}"
 
 
-@_revert.register
+@_compile_revert.register
 def _(item: Archive, index: int) -> str:
-    return f"unarchive {index} {_words(_path(item.path))}"
+    return f"unarchive {index} {_words(_safe_path(item.path))}"
 
 
-@_set.register
+@_compile_apply.register
 def _(item: Service, index: int) -> str:
     seconds, switches = str(item.ready_timeout), (item.only_if_installed, item.restart, item.start)
     words = (
@@ -549,21 +561,21 @@ def _(item: Service, index: int) -> str:
     return f"service {index} {_words(*words)}"
 
 
-@_revert.register
+@_compile_revert.register
 def _(item: Service, index: int) -> str:
-    return _set(item, index) if item.only_if_installed else _undone(item, index)
+    return _compile_apply(item, index) if item.only_if_installed else _compile_service_revert(item, index)
 
 
-@_revert.register(ServiceRemoved)
-def _undone(item: Service | ServiceRemoved, index: int) -> str:
+@_compile_revert.register(ServiceRemoved)
+def _compile_service_revert(item: Service | ServiceRemoved, index: int) -> str:
     return f"unservice {index} {_words(item.name, item.manager, '1')}"
 
 
-@_set.register
+@_compile_apply.register
 def _(item: ServiceRemoved, index: int) -> str:
     return f"unservice {index} {_words(item.name, item.manager, '0')}"
 
 
-@_revert.register
+@_compile_revert.register
 def _(item: Command, index: int) -> str:
     return f"uncommand {index} {_words(item.revert_if or item.check, item.revert, _services(item))}"

@@ -46,8 +46,8 @@ import functools
 from collections.abc import Callable, Sequence
 
 from mesosctl.model.report import Action, Result, Status
-from mesosctl.resources.effects import effects
-from mesosctl.resources.program import block_text
+from mesosctl.resources.effects import parse_effects
+from mesosctl.resources.program import format_block
 from mesosctl.resources.types import Block, File, Link, Resource, Service
 from mesosctl.settings.mask import hide_keys
 
@@ -62,7 +62,7 @@ Awaited = Callable[[str], None]
 """Gets the holder of the host's lock, when the program begins to wait for it."""
 
 
-def unheard(*_: object) -> None:
+def ignore_progress(*_: object) -> None:
     """Do nothing. This is the default callback, for callers that need only the results."""
 
 
@@ -81,9 +81,9 @@ class ResultReader:
         mask: Callable[[str], str],
         revert: bool = False,
         diff: bool = True,
-        started: Started = unheard,
-        finished: Finished = unheard,
-        awaited: Awaited = unheard,
+        started: Started = ignore_progress,
+        finished: Finished = ignore_progress,
+        awaited: Awaited = ignore_progress,
     ) -> None:
         self.resources = resources
         self._prefix = f"{nonce} "
@@ -145,7 +145,7 @@ class ResultReader:
             case _:
                 self._read_resource_line(int(subject), kind, text)
 
-    def skipped(self) -> list[Result]:
+    def list_skipped(self) -> list[Result]:
         """Return a result for each resource that the program has not reached."""
         return [
             Result(resource=resource.id, status=Status.SKIPPED)
@@ -189,7 +189,7 @@ class ResultReader:
             cause=self.cause if status is Status.FAILED else "",
             actions=actions,
             subject=_find_subject(resource),
-            effects=effects(resource, message) if differs else (),
+            effects=parse_effects(resource, message) if differs else (),
         )
 
         self.results[index] = result
@@ -203,7 +203,7 @@ class ResultReader:
         if isinstance(resource, File):
             declared = resource.content
         elif isinstance(resource, Block):
-            declared = block_text(resource)
+            declared = format_block(resource)
         else:
             return ""
 

@@ -35,7 +35,7 @@ class Resource:
     postponed: tuple[str, ...] = ()
     """The services for which the coming change can wait until their next restart. A revert does restart them."""
 
-    def notified(self, *, revert: bool) -> tuple[str, ...]:
+    def list_notified(self, *, revert: bool) -> tuple[str, ...]:
         """Return the services that are restarted when the resource is applied, or undone with `revert`."""
         return (*self.notify, *self.postponed) if revert else self.notify
 

@@ -26,13 +26,13 @@ CLOCKS_DIFFER = timedelta(days=1)
 """How far a certificate is backdated, so that a host whose clock is behind accepts it."""
 
 
-def authority(cluster: str, now: datetime) -> Identity:
+def create_ca(cluster: str, now: datetime) -> Identity:
     """Create a self-signed CA for the cluster with this name."""
     from cryptography import x509
 
-    key = _new_key()
+    key = _generate_key()
     # The name must be unique, because ZooKeeper trusts only one of two CAs that have the same name.
-    name = _name(f"mesosctl {cluster} {now:%Y-%m-%d %H:%M} {secrets.token_hex(4)}")
+    name = _make_x509_name(f"mesosctl {cluster} {now:%Y-%m-%d %H:%M} {secrets.token_hex(4)}")
 
     usage = x509.KeyUsage(
         digital_signature=False,
@@ -47,15 +47,15 @@ def authority(cluster: str, now: datetime) -> Identity:
     )
 
     builder = (
-        _builder(name, name, key, now, AUTHORITY_VALID)
+        _start_certificate(name, name, key, now, AUTHORITY_VALID)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(usage, critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
     )
-    return _signed(builder, key, key)
+    return _sign_certificate(builder, key, key)
 
 
-def certified(ca: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True) -> Certified:
+def issue_certificate(ca: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True) -> Certified:
     """Create a key and a certificate for a host with these names and addresses, signed by `ca`.
 
     The first name becomes the subject. With `as_client`, the certificate also identifies the host as a TLS client,
@@ -65,21 +65,21 @@ def certified(ca: Identity, names: tuple[str, ...], now: datetime, *, as_client:
     from cryptography.x509.oid import ExtendedKeyUsageOID
 
     signer = x509.load_pem_x509_certificate(ca.certificate.encode())
-    key = _new_key()
+    key = _generate_key()
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, *([ExtendedKeyUsageOID.CLIENT_AUTH] if as_client else [])]
     identifier = signer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
 
     builder = (
-        _builder(_name(names[0]), signer.subject, key, now, VALID)
+        _start_certificate(_make_x509_name(names[0]), signer.subject, key, now, VALID)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(x509.SubjectAlternativeName([_general(name) for name in names]), critical=False)
+        .add_extension(x509.SubjectAlternativeName([_make_alternative_name(name) for name in names]), critical=False)
         .add_extension(x509.ExtendedKeyUsage(usage), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier), critical=False)
     )
-    return Certified(_signed(builder, key, _key(ca)), "", names, (now + VALID).timestamp())
+    return Certified(_sign_certificate(builder, key, _load_private_key(ca)), "", names, (now + VALID).timestamp())
 
 
-def adopted(identity: Identity, authorities: str) -> Certified | None:
+def adopt_certificate(identity: Identity, authorities: str) -> Certified | None:
     """Verify a certificate and key that were found on a host, and return them with their names and expiry time.
 
     Returns None unless the certificate matches the key and was issued by one of the CAs in the PEM text `authorities`.
@@ -90,7 +90,7 @@ def adopted(identity: Identity, authorities: str) -> Certified | None:
     try:
         certificate = x509.load_pem_x509_certificate(identity.certificate.encode())
         issuers = {issuer.subject: issuer for issuer in x509.load_pem_x509_certificates(authorities.encode())}
-        if certificate.issuer not in issuers or certificate.public_key() != _key(identity).public_key():
+        if certificate.issuer not in issuers or certificate.public_key() != _load_private_key(identity).public_key():
             return None
         certificate.verify_directly_issued_by(issuers[certificate.issuer])
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -103,7 +103,9 @@ def adopted(identity: Identity, authorities: str) -> Certified | None:
 
 def same_names(names: tuple[str, ...], other_names: tuple[str, ...]) -> bool:
     """Return whether two lists have the same names in the same order. All spellings of an IPv6 address are equal."""
-    return names == other_names or list(map(_general, names)) == list(map(_general, other_names))
+    return names == other_names or list(map(_make_alternative_name, names)) == list(
+        map(_make_alternative_name, other_names)
+    )
 
 
 def identifies_clients(certificate: str) -> bool:
@@ -115,7 +117,7 @@ def identifies_clients(certificate: str) -> bool:
     return ExtendedKeyUsageOID.CLIENT_AUTH in extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
 
 
-def keystore(identity: Identity, authorities: str, password: str) -> str:
+def create_keystore(identity: Identity, authorities: str, password: str) -> str:
     """Return a PKCS #12 keystore, in base64, with a host's certificate and key and the CAs that it trusts."""
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
@@ -123,7 +125,7 @@ def keystore(identity: Identity, authorities: str, password: str) -> str:
 
     data = pkcs12.serialize_key_and_certificates(
         b"marathon",
-        _key(identity),
+        _load_private_key(identity),
         x509.load_pem_x509_certificate(identity.certificate.encode()),
         x509.load_pem_x509_certificates(authorities.encode()),
         serialization.BestAvailableEncryption(password.encode()),
@@ -146,13 +148,13 @@ def is_keystore_of(stored_keystore: str, identity: Identity, authorities: str, p
     return key is not None and certificate == expected[0] and set(trusted) == set(expected[1:])
 
 
-def _new_key() -> EllipticCurvePrivateKey:
+def _generate_key() -> EllipticCurvePrivateKey:
     from cryptography.hazmat.primitives.asymmetric import ec
 
     return ec.generate_private_key(ec.SECP256R1())
 
 
-def _key(identity: Identity) -> EllipticCurvePrivateKey:
+def _load_private_key(identity: Identity) -> EllipticCurvePrivateKey:
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
 
@@ -162,7 +164,7 @@ def _key(identity: Identity) -> EllipticCurvePrivateKey:
     return key
 
 
-def _name(text: str) -> x509.Name:
+def _make_x509_name(text: str) -> x509.Name:
     """Return an X.509 name whose common name is `text`. Only the last 64 characters are used, which is the limit."""
     from cryptography import x509
     from cryptography.x509.oid import NameOID
@@ -170,7 +172,7 @@ def _name(text: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, text[-64:])])
 
 
-def _general(name: str) -> x509.GeneralName:
+def _make_alternative_name(name: str) -> x509.GeneralName:
     """Return the subjectAltName entry for an IP address or a DNS name."""
     from cryptography import x509
 
@@ -180,7 +182,7 @@ def _general(name: str) -> x509.GeneralName:
         return x509.DNSName(name)
 
 
-def _builder(
+def _start_certificate(
     subject: x509.Name, issuer: x509.Name, key: EllipticCurvePrivateKey, now: datetime, valid: timedelta
 ) -> x509.CertificateBuilder:
     """Return a builder with the fields that all our certificates have. The caller adds the extensions."""
@@ -197,7 +199,7 @@ def _builder(
     )
 
 
-def _signed(
+def _sign_certificate(
     builder: x509.CertificateBuilder, key: EllipticCurvePrivateKey, signing_key: EllipticCurvePrivateKey
 ) -> Identity:
     """Sign the certificate with `signing_key`, and return it together with its own private `key`, as PEM."""

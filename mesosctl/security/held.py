@@ -16,7 +16,7 @@ from mesosctl.model.vault import Certified, Held, Identity, Vault, agent_princip
 from mesosctl.security import certificates
 
 
-def with_held(vault: Vault, held: Mapping[str, Held]) -> Vault:
+def adopt_held_certificates(vault: Vault, held: Mapping[str, Held]) -> Vault:
     """Return the vault with the valid certificates that the hosts hold in place of those that it had for them.
 
     `held` maps each host's name to its files. Revoked certificates are dropped, wherever they come from.
@@ -28,46 +28,50 @@ def with_held(vault: Vault, held: Mapping[str, Held]) -> Vault:
 
     for host, files in held.items():
         # An interrupted renewal leaves a host with two certificates. Sorting lets the one that expires later win.
-        for holder, certified in sorted(_valid(vault, host, files), key=lambda item: item[1].until):
+        for holder, certified in sorted(_find_valid_certificates(vault, host, files), key=lambda item: item[1].until):
             if fingerprint(certified.identity.certificate) not in revoked:
-                hosts[holder] = _with_keystore(vault, certified, files.keystore)
+                hosts[holder] = _adopt_keystore(vault, certified, files.keystore)
     return replace(vault, hosts=hosts)
 
 
-def identity_in(pem: str) -> Identity:
+def parse_identity(pem: str) -> Identity:
     """Return the first certificate and the first private key in a PEM text. A missing one is ""."""
-    certificate, key = (next(iter(blocks(pem, kind)), "") for kind in ("CERTIFICATE", "PRIVATE KEY"))
+    certificate, key = (next(iter(find_pem_blocks(pem, kind)), "") for kind in ("CERTIFICATE", "PRIVATE KEY"))
     return Identity(certificate, key)
 
 
-def blocks(pem: str, kind: str) -> list[str]:
+def find_pem_blocks(pem: str, kind: str) -> list[str]:
     """Return all PEM blocks of one kind, such as `CERTIFICATE`, including their BEGIN and END lines."""
     return re.findall(rf"-----BEGIN {kind}-----\n[^-]*-----END {kind}-----\n", pem)
 
 
-def _valid(vault: Vault, host: str, files: Held) -> Iterator[tuple[str, Certified]]:
+def _find_valid_certificates(vault: Vault, host: str, files: Held) -> Iterator[tuple[str, Certified]]:
     """Yield the holder and the certificate for each valid certificate among a host's files.
 
     The host's own certificate is accepted if the vault has it already, or if it passes `_verify_certificate`. One that
     is also valid for TLS clients is a server's, and any other is an agent's. The ingress's certificate is yielded only
     if it is new to the vault.
     """
-    for identity in dict.fromkeys(map(identity_in, files.own)):
-        if known_holders := [name for name in (host, agent_principal(host)) if _has(vault, name, identity)]:
+    for identity in dict.fromkeys(map(parse_identity, files.own)):
+        if known_holders := [name for name in (host, agent_principal(host)) if _is_in_vault(vault, name, identity)]:
             yield known_holders[0], vault.hosts[known_holders[0]]
-        elif certified := _verified(vault, host, identity):
+        elif certified := _verify_certificate(vault, host, identity):
             yield (host if certificates.identifies_clients(identity.certificate) else agent_principal(host)), certified
 
-    identity, holder = identity_in(files.ingress), ingress_principal(host)
-    if files.ingress and not _has(vault, holder, identity) and (certified := _verified(vault, host, identity)):
+    identity, holder = parse_identity(files.ingress), ingress_principal(host)
+    if (
+        files.ingress
+        and not _is_in_vault(vault, holder, identity)
+        and (certified := _verify_certificate(vault, host, identity))
+    ):
         yield holder, certified
 
 
-def _has(vault: Vault, holder: str, identity: Identity) -> bool:
+def _is_in_vault(vault: Vault, holder: str, identity: Identity) -> bool:
     return holder in vault.hosts and vault.hosts[holder].identity == identity
 
 
-def _verified(vault: Vault, host: str, identity: Identity) -> Certified | None:
+def _verify_certificate(vault: Vault, host: str, identity: Identity) -> Certified | None:
     """Return the certificate if one of the cluster's current CAs has issued it for this host, and otherwise None.
 
     During a CA rotation, certificates from the previous CA are rejected so that they get replaced. If this machine
@@ -75,13 +79,13 @@ def _verified(vault: Vault, host: str, identity: Identity) -> Certified | None:
     """
     in_use = vault.generations[0].authority
     issuers = in_use.certificate + vault.newest.authority.certificate if in_use.key else vault.trusted
-    certified = certificates.adopted(identity, issuers)
+    certified = certificates.adopt_certificate(identity, issuers)
 
     # A cloned machine has the certificate of the original, so check the name too.
     return certified if certified and certificates.same_names(certified.names[:1], (host,)) else None
 
 
-def _with_keystore(vault: Vault, certified: Certified, keystore: str) -> Certified:
+def _adopt_keystore(vault: Vault, certified: Certified, keystore: str) -> Certified:
     """Return the certificate with the Marathon keystore that is on the host, if that keystore has the right content.
 
     A newly generated keystore would differ in its salt, and installing it would restart Marathon needlessly.

@@ -18,14 +18,14 @@ ZOOKEEPER_USER = "mesos"
 MESOS_ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 
 
-def secured(cluster: AnyCluster, vault: Vault) -> AnyCluster:
+def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     """Return the cluster with the TLS and authentication settings that follow from the vault's secrets.
 
     Secrets from a vault that was applied earlier are replaced. Marathon's settings stay as they are while a running
     open cluster is being secured (`cluster.moving`).
     """
     source = f"file:{ClusterState(cluster.state_dir).secrets}"
-    cluster = _as_declared(cluster, source)
+    cluster = _remove_vault_settings(cluster, source)
 
     generated_credentials = {name: Secret(source, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)}
     declared_authentication = cluster.mesos.authentication or Authentication(
@@ -47,7 +47,7 @@ def secured(cluster: AnyCluster, vault: Vault) -> AnyCluster:
 
     hosts = tuple(
         replace(host, certificate=certified.identity.certificate, key=Secret(source, certified.identity.key))
-        if host.roles & MESOS_ROLES and (certified := vault.certified(host.name))
+        if host.roles & MESOS_ROLES and (certified := vault.find_certificate(host.name))
         else host
         for host in cluster.hosts
     )
@@ -60,11 +60,11 @@ def secured(cluster: AnyCluster, vault: Vault) -> AnyCluster:
             cluster.mesos, authentication=authentication, tls=Tls(certificate=source, key=source, ca=vault.trusted)
         ),
         zookeeper=zookeeper,
-        marathon=cluster.marathon if cluster.moving else _marathon(cluster.marathon, vault),
+        marathon=cluster.marathon if cluster.moving else _secure_marathon(cluster.marathon, vault),
     )
 
 
-def _as_declared(cluster: AnyCluster, source: str) -> AnyCluster:
+def _remove_vault_settings(cluster: AnyCluster, source: str) -> AnyCluster:
     """Return the cluster without the credentials, certificates and flags that `apply_vault` has added before.
 
     They would otherwise be taken for settings of the inventory, which take precedence. A secret from the vault is
@@ -78,7 +78,7 @@ def _as_declared(cluster: AnyCluster, source: str) -> AnyCluster:
     if zookeeper.credentials and zookeeper.credentials.password.reference == source:
         zookeeper = replace(zookeeper, credentials=None, other_logins=())
 
-    generated_flags = {} if cluster.moving else _marathon_flags(cluster.marathon, cluster.vault)
+    generated_flags = {} if cluster.moving else _make_marathon_flags(cluster.marathon, cluster.vault)
     flags = {name: value for name, value in cluster.marathon.flags.items() if generated_flags.get(name) != value}
 
     return replace(
@@ -90,12 +90,12 @@ def _as_declared(cluster: AnyCluster, source: str) -> AnyCluster:
     )
 
 
-def _marathon(marathon: MarathonSettings, vault: Vault) -> MarathonSettings:
+def _secure_marathon(marathon: MarathonSettings, vault: Vault) -> MarathonSettings:
     """Return Marathon's settings with the flags for HTTPS and authentication. Flags of the inventory override them."""
-    return replace(marathon, flags=MappingProxyType({**_marathon_flags(marathon, vault), **marathon.flags}))
+    return replace(marathon, flags=MappingProxyType({**_make_marathon_flags(marathon, vault), **marathon.flags}))
 
 
-def _marathon_flags(marathon: MarathonSettings, vault: Vault) -> dict[str, str]:
+def _make_marathon_flags(marathon: MarathonSettings, vault: Vault) -> dict[str, str]:
     """Return the flags that make Marathon require a password, and serve HTTPS instead of HTTP on the same port."""
     return {
         "http_credentials": f"{OPERATOR}:{vault.passwords[OPERATOR]}",

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import DeclaredCluster
-from mesosctl.model.private_files import state_folder, write_private
+from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
 
@@ -25,9 +25,9 @@ def read(state: ClusterState) -> Users:
         raise MesosctlError(f"the list of users cannot be read: {reason}", where=str(state.users), fix=fix) from None
 
 
-def keep(cluster: DeclaredCluster) -> None:
+def store_users(cluster: DeclaredCluster) -> None:
     """Merge the cluster's users into the stored ones, and write the file. Raises MesosctlError."""
     state = ClusterState(cluster.state_dir)
     if cluster.users and read(state) != cluster.users:
-        with state_folder(state):
+        with lock_state_folder(state):
             write_private(state.users, format_users(merge_users(read(state), cluster.users)))

@@ -24,7 +24,7 @@ from urllib.parse import urlsplit
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.model.private_files import state_folder, write_private
+from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import (
     AGENT,
@@ -38,15 +38,15 @@ from mesosctl.model.vault import (
     Revocation,
     Vault,
     agent_principal,
+    drop_revoked,
     fingerprint,
     ingress_principal,
-    unrevoked,
 )
 from mesosctl.security import certificates, vault_merge
 
 PRINCIPALS = (OPERATOR, AGENT, MARATHON)
 PASSWORD_BYTES = 24
-RENEWED = timedelta(days=400)
+RENEW_BEFORE_EXPIRY = timedelta(days=400)
 """A certificate is renewed as soon as its remaining lifetime is shorter than this."""
 SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON})
 """The roles whose programs need a certificate. The agent is one of them."""
@@ -83,11 +83,11 @@ def parse(content: bytes) -> Vault:
                 )
                 for stored in document["generations"]
             ),
-            hosts={name: _certified(stored) for name, stored in document["hosts"].items()},
+            hosts={name: _parse_certified(stored) for name, stored in document["hosts"].items()},
             keystore=document["keystore"],
             rotating=document.get("rotating", len(document["generations"]) > 1),
             retired=tuple(document.get("retired", ())),
-            revoked=revocations(document.get("revoked", ())),
+            revoked=parse_revocations(document.get("revoked", ())),
             issued=tuple(Issued(*entry) for entry in document.get("issued", ())),
         )
         is_whole = len(vault.authorities) == len(vault.generations) and {*PRINCIPALS} <= {*vault.passwords}
@@ -99,16 +99,16 @@ def parse(content: bytes) -> Vault:
     return vault
 
 
-def revocations(stored: Iterable[Any]) -> tuple[Revocation, ...]:
+def parse_revocations(stored: Iterable[Any]) -> tuple[Revocation, ...]:
     """Convert the JSON form of `Vault.revoked`. Raises ValueError or TypeError if it is damaged."""
     return tuple(Revocation(host, tuple(fingerprints), exposed) for host, fingerprints, exposed in stored)
 
 
-def _certified(stored: Mapping[str, Any]) -> Certified:
+def _parse_certified(stored: Mapping[str, Any]) -> Certified:
     return Certified(Identity(*stored["identity"]), stored["keystore"], tuple(stored["names"]), stored["until"])
 
 
-def for_masters(vault: Vault) -> str:
+def format_for_masters(vault: Vault) -> str:
     """Return the copy of the vault that the masters keep, as one line of JSON that `parse` can read.
 
     It has the passwords and the CAs' certificates, but no private keys and nothing about individual hosts.
@@ -124,7 +124,7 @@ def for_masters(vault: Vault) -> str:
     return json.dumps(asdict(replace(vault, generations=generations, hosts={}, revoked=(), issued=())), sort_keys=True)
 
 
-class Needed(NamedTuple):
+class NeededCertificate(NamedTuple):
     """A certificate that a host must have."""
 
     host: Host
@@ -148,23 +148,23 @@ class Needed(NamedTuple):
         )
 
 
-def needed(cluster: DeclaredCluster, domains: tuple[str, ...]) -> Iterator[Needed]:
+def list_needed_certificates(cluster: DeclaredCluster, domains: tuple[str, ...]) -> Iterator[NeededCertificate]:
     """Yield the certificates that the cluster's hosts need. `domains` are the domain names that the ingress serves."""
     web_ui_names = [urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts]
 
-    def for_names(host: Host, holder: str, *more: str) -> Needed:
-        return Needed(host, holder, tuple(dict.fromkeys((*host.names_in_cluster, *more))))
+    def make_need(host: Host, holder: str, *more: str) -> NeededCertificate:
+        return NeededCertificate(host, holder, tuple(dict.fromkeys((*host.names_in_cluster, *more))))
 
     for host in cluster.hosts:
         # An agent's certificate must not have any name that a server's certificate has.
         if _is_agent_only(cluster, host):
-            yield for_names(host, agent_principal(host.name))
+            yield make_need(host, agent_principal(host.name))
         elif host.roles & SERVERS:
-            yield for_names(host, host.name, "localhost", "127.0.0.1", *web_ui_names)
+            yield make_need(host, host.name, "localhost", "127.0.0.1", *web_ui_names)
 
     for host in cluster.hosts:
         if Role.INGRESS in host.roles | host.left_out:
-            yield for_names(host, ingress_principal(host.name), *domains)
+            yield make_need(host, ingress_principal(host.name), *domains)
 
 
 def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: tuple[str, ...] = ()) -> Vault:
@@ -175,22 +175,22 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
     ingress serves.
     """
     now = datetime.now(UTC)
-    vault = vault or Vault((generation(cluster.name, now),), {}, password())
+    vault = vault or Vault((create_generation(cluster.name, now),), {}, generate_password())
 
-    needs = {need.holder: need for need in needed(cluster, domains)}
+    needs = {need.holder: need for need in list_needed_certificates(cluster, domains)}
     certified: dict[str, Certified] = {}
     for need in needs.values():
-        certified |= _certificates_for(vault, need, now)
+        certified |= _provide_certificates(vault, need, now)
 
     known_holders = dict.fromkeys(name.removeprefix(agent_principal("")) for name in vault.holders)
     departed = [name for name in known_holders if name not in needs and agent_principal(name) not in needs]
-    revoked = (*vault.revoked, *(revocation(vault, name) for name in departed))
+    revoked = (*vault.revoked, *(make_revocation(vault, name) for name in departed))
 
     # If an agent has become a server, file its issued certificates under the host's name. Having both holders would
     # mean the opposite: a former server that is now an agent, and still knows the servers' secrets.
     promoted = {agent_principal(holder): holder for holder, need in needs.items() if need.is_for_server}
     issued = (entry._replace(holder=promoted.get(entry.holder, entry.holder)) for entry in vault.issued)
-    return replace(vault, hosts=certified, revoked=revoked, issued=unrevoked(issued, revoked))
+    return replace(vault, hosts=certified, revoked=revoked, issued=drop_revoked(issued, revoked))
 
 
 def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
@@ -216,7 +216,7 @@ def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
     )
 
 
-def revocation(vault: Vault, host: str) -> Revocation:
+def make_revocation(vault: Vault, host: str) -> Revocation:
     """Return the revocation for a host that leaves the cluster.
 
     It lists all certificates that the host may have, and records whether the host knew the servers' secrets.
@@ -245,7 +245,7 @@ def _is_agent_only(cluster: DeclaredCluster, host: Host) -> bool:
     return host.has(Role.AGENT) and not host.is_server and not needs_client
 
 
-def _certificates_for(vault: Vault, need: Needed, now: datetime) -> dict[str, Certified]:
+def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) -> dict[str, Certified]:
     """Return the entries of `Vault.hosts` for one needed certificate, issuing or renewing it if necessary.
 
     A Marathon host also gets a keystore. An agent that used to be a server keeps its server certificate too. The result
@@ -256,52 +256,52 @@ def _certificates_for(vault: Vault, need: Needed, now: datetime) -> dict[str, Ce
     if former and vault.is_recovering and need.holder not in vault.hosts:
         return former
 
-    certified = _renewed(vault, need, now)
+    certified = _renew_if_due(vault, need, now)
     if not certified:
         return former
     if need.is_for_server and need.host.has(Role.MARATHON) and not certified.keystore:
         certified = replace(
-            certified, keystore=certificates.keystore(certified.identity, vault.trusted, vault.keystore)
+            certified, keystore=certificates.create_keystore(certified.identity, vault.trusted, vault.keystore)
         )
     return {**former, need.holder: certified}
 
 
-def _renewed(vault: Vault, need: Needed, now: datetime) -> Certified | None:
+def _renew_if_due(vault: Vault, need: NeededCertificate, now: datetime) -> Certified | None:
     """Return the holder's current certificate, or a new one if that is missing, has wrong names or expires soon.
 
     Without the CA's key nothing can be issued, and the result is the current certificate or None.
     """
     current, signer = vault.hosts.get(need.holder), vault.signer
-    if not signer or need.is_met_by(current, now + RENEWED):
+    if not signer or need.is_met_by(current, now + RENEW_BEFORE_EXPIRY):
         return current
 
     # While a CA whose key was lost is being replaced, some hosts may not trust the new CA yet.
     if current and vault.is_recovering:
         return current
-    return certificates.certified(signer, need.names, now, as_client=need.is_for_server)
+    return certificates.issue_certificate(signer, need.names, now, as_client=need.is_for_server)
 
 
-def generation(cluster: str, now: datetime) -> Generation:
+def create_generation(cluster: str, now: datetime) -> Generation:
     """Create a new CA and new passwords for the cluster with this name."""
-    passwords = {name: password() for name in PRINCIPALS}
-    return Generation(now.timestamp(), certificates.authority(cluster, now), passwords, password())
+    passwords = {name: generate_password() for name in PRINCIPALS}
+    return Generation(now.timestamp(), certificates.create_ca(cluster, now), passwords, generate_password())
 
 
-def advance(cluster: DeclaredCluster) -> Vault:
+def advance_rotation(cluster: DeclaredCluster) -> Vault:
     """Move the stored vault to the next step of a rotation, and return it.
 
     The steps are: accept a new generation, use the new generation, and drop the old one. All hosts must already have
     the secrets of the current step. Raises MesosctlError.
     """
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         stored = read(state)
         if not stored:
             raise MesosctlError("the cluster has no passwords yet", fix="run: mesosctl secure")
 
         (first, *others), newest = stored.generations, stored.newest
         if not others:
-            advanced = with_successor(replace(stored, hosts={}), cluster)
+            advanced = add_new_generation(replace(stored, hosts={}), cluster)
         elif first is not newest:
             former = (generation for generation in stored.generations if generation is not newest)
             advanced = replace(stored, generations=(newest, *former), hosts={}, rotating=True)
@@ -313,9 +313,9 @@ def advance(cluster: DeclaredCluster) -> Vault:
     return advanced
 
 
-def with_successor(vault: Vault, cluster: DeclaredCluster) -> Vault:
+def add_new_generation(vault: Vault, cluster: DeclaredCluster) -> Vault:
     """Return the vault at the first step of a rotation, with a new generation that is accepted but not yet used."""
-    new = generation(cluster.name, datetime.now(UTC))
+    new = create_generation(cluster.name, datetime.now(UTC))
     # The new generation must count as the newest, even if another machine's clock was ahead.
     new = replace(new, made=max(new.made, vault.newest.made + 1))
     # Apache Mesos can log in to ZooKeeper with only one password, so that password stays.
@@ -324,26 +324,26 @@ def with_successor(vault: Vault, cluster: DeclaredCluster) -> Vault:
     return replace(vault, generations=(*vault.generations, new), rotating=True)
 
 
-def with_new_authority(vault: Vault, cluster: DeclaredCluster) -> Vault:
+def replace_ca(vault: Vault, cluster: DeclaredCluster) -> Vault:
     """Return the vault with a new CA and no host certificates. This is for hosts that do not trust any CA yet.
 
     The passwords stay the same, because data that is restored from a backup is protected by them.
     """
     now = datetime.now(UTC)
-    new = replace(vault.generations[0], authority=certificates.authority(cluster.name, now))
+    new = replace(vault.generations[0], authority=certificates.create_ca(cluster.name, now))
     retired = (*vault.retired, *(authority.fingerprint for authority in vault.authorities))
     return replace(vault, generations=(new,), hosts={}, rotating=False, retired=retired)
 
 
-def finish(cluster: DeclaredCluster) -> None:
+def finish_rotation(cluster: DeclaredCluster) -> None:
     """Record in the stored vault that the rotation is over, which means that no host accepts the old secrets."""
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         if present := read(state):
             write(state, replace(present, rotating=False))
 
 
-def keep(cluster: DeclaredCluster) -> None:
+def store_vault(cluster: DeclaredCluster) -> None:
     """Store the cluster's vault. This must happen before any host gets its secrets.
 
     Raises RefusedError if another run has created or rotated the stored vault meanwhile, and MesosctlError if it cannot
@@ -355,9 +355,9 @@ def keep(cluster: DeclaredCluster) -> None:
     if read(state) == cluster.vault:
         return
 
-    with state_folder(state):
+    with lock_state_folder(state):
         stored = read(state)
-        if stored and not vault_merge.is_up_to(cluster.vault, stored):
+        if stored and not vault_merge.is_at_least_as_new(cluster.vault, stored):
             raise RefusedError(
                 "another run has created or rotated the cluster's passwords in the meantime", fix="run this again"
             )
@@ -369,11 +369,11 @@ def write(state: ClusterState, vault: Vault) -> None:
 
     The caller must be inside `state_folder(state)`, which locks the folder. Raises OSError.
     """
-    for path, content in files(state, vault).items():
+    for path, content in render_vault_files(state, vault).items():
         write_private(path, content)
 
 
-def files(state: ClusterState, vault: Vault) -> dict[Path, str]:
+def render_vault_files(state: ClusterState, vault: Vault) -> dict[Path, str]:
     """Return the content of each file that `write` writes, by its path."""
     return {
         state.secrets: json.dumps(asdict(vault), indent=1) + "\n",
@@ -382,6 +382,6 @@ def files(state: ClusterState, vault: Vault) -> dict[Path, str]:
     }
 
 
-def password() -> str:
+def generate_password() -> str:
     """Return a random password of letters, digits, `-` and `_`, which needs no escaping in any file or URL."""
     return secrets.token_urlsafe(PASSWORD_BYTES)

@@ -11,7 +11,7 @@ from dataclasses import replace
 from enum import IntEnum
 
 from mesosctl.errors import RefusedError
-from mesosctl.model.vault import Vault, authorities, fingerprint, merge_revocations, unrevoked
+from mesosctl.model.vault import Vault, drop_revoked, fingerprint, merge_revocations, parse_authorities
 
 OTHER_AUTHORITY = "other-authority"
 """The id with which the user accepts an unrelated vault: `--accept other-authority`."""
@@ -28,20 +28,20 @@ class RotationStep(IntEnum):
     """The newest generation is the only one."""
 
 
-def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
+def merge_vaults(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
     """Return the vault that is further along in its rotations, completed with the CA keys that the other one has.
 
     If both are at the same step, their host certificates and revocations are merged too. If neither descends from the
     other, `theirs` wins if `may_replace` is true, and otherwise RefusedError is raised.
     """
     if ours.trusted == theirs.trusted:
-        return _with_keys_of(theirs, _with_hosts_of_both(ours, theirs))
-    if _follows(ours, theirs):
-        return _with_keys_of(theirs, ours)
-    if _follows(theirs, ours) or may_replace:
-        return _with_keys_of(ours, theirs)
+        return _fill_in_ca_keys(theirs, _merge_host_certificates(ours, theirs))
+    if _descends_from(ours, theirs):
+        return _fill_in_ca_keys(theirs, ours)
+    if _descends_from(theirs, ours) or may_replace:
+        return _fill_in_ca_keys(ours, theirs)
 
-    here, there = (authorities(vault.newest.authority.certificate)[0].made for vault in (ours, theirs))
+    here, there = (parse_authorities(vault.newest.authority.certificate)[0].made for vault in (ours, theirs))
     raise RefusedError(
         f"this machine and the file have different certificate authorities, made on {here} and {there} UTC, and "
         f"neither is known to have replaced the other; nothing was changed [{OTHER_AUTHORITY}]",
@@ -52,20 +52,20 @@ def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
 
 def are_related(vault: Vault, other: Vault) -> bool:
     """Return whether two vaults have a CA in common, counting retired ones."""
-    return not _lineage(vault).isdisjoint(_lineage(other))
+    return not _collect_ca_fingerprints(vault).isdisjoint(_collect_ca_fingerprints(other))
 
 
-def is_up_to(vault: Vault, other: Vault) -> bool:
+def is_at_least_as_new(vault: Vault, other: Vault) -> bool:
     """Return whether `vault` is at the same rotation step as `other`, or at a later one."""
-    return vault.trusted == other.trusted or _follows(vault, other)
+    return vault.trusted == other.trusted or _descends_from(vault, other)
 
 
-def _lineage(vault: Vault) -> set[str]:
+def _collect_ca_fingerprints(vault: Vault) -> set[str]:
     """Return the fingerprints of the vault's current and retired CAs."""
     return {*vault.retired, *(authority.fingerprint for authority in vault.authorities)}
 
 
-def _with_keys_of(other: Vault, vault: Vault) -> Vault:
+def _fill_in_ca_keys(other: Vault, vault: Vault) -> Vault:
     """Return `vault` with the private CA keys that it lacks taken from `other`.
 
     An export from any step of a rotation can thus supply the keys of the CAs that are still valid.
@@ -79,7 +79,7 @@ def _with_keys_of(other: Vault, vault: Vault) -> Vault:
     return replace(vault, generations=generations)
 
 
-def _with_hosts_of_both(ours: Vault, theirs: Vault) -> Vault:
+def _merge_host_certificates(ours: Vault, theirs: Vault) -> Vault:
     """Merge the host certificates and revocations of two vaults that have the same CAs.
 
     Each host keeps the certificate that expires later. It is dropped if either vault has revoked it.
@@ -98,19 +98,19 @@ def _with_hosts_of_both(ours: Vault, theirs: Vault) -> Vault:
         if fingerprint(certified.identity.certificate) not in revoked_fingerprints
     }
 
-    issued = unrevoked({*ours.issued, *theirs.issued}, revoked)
+    issued = drop_revoked({*ours.issued, *theirs.issued}, revoked)
     return replace(ours, hosts=hosts, rotating=ours.rotating and theirs.rotating, revoked=revoked, issued=issued)
 
 
-def _follows(later: Vault, earlier: Vault) -> bool:
+def _descends_from(later: Vault, earlier: Vault) -> bool:
     """Return whether `later` results from `earlier` by one or more rotation steps."""
-    [earlier_authority] = authorities(earlier.newest.authority.certificate)
+    [earlier_authority] = parse_authorities(earlier.newest.authority.certificate)
     if later.newest.authority.certificate == earlier.newest.authority.certificate:
-        return _step(later) > _step(earlier)
+        return _get_rotation_step(later) > _get_rotation_step(earlier)
     return earlier_authority in later.authorities or earlier_authority.fingerprint in later.retired
 
 
-def _step(vault: Vault) -> RotationStep:
+def _get_rotation_step(vault: Vault) -> RotationStep:
     if len(vault.generations) == 1:
         return RotationStep.FINISHED
     if vault.generations[0] is vault.newest:

@@ -31,7 +31,7 @@ _DURATION = rf"[0-9]*\.?[0-9]+({'|'.join(UNITS)})"
 _SECONDS = dict(zip(UNITS, (1e-9, 1e-6, 1e-3, 1, 60, 3600, 86400, 604800), strict=True))
 
 
-def seconds_of(text: str) -> float | None:
+def parse_duration_seconds(text: str) -> float | None:
     """Return the number of seconds in a duration such as `15mins`, or None for any other text."""
     match = re.fullmatch(_DURATION, text)
     return float(text.removesuffix(match[1])) * _SECONDS[match[1]] if match else None
@@ -104,19 +104,19 @@ CLUSTERD_FLAGS = {"cleanup_log_files": "integer", "http_cors_allowed_origins": "
 
 
 @cache
-def catalogue(program: str) -> Mapping[str, str]:
+def load_mesos_flags(program: str) -> Mapping[str, str]:
     """Return the flags of `master` or `agent`, each with the name of its type. That is "" for free text."""
     return {**_read_catalogue(f"mesos-{program}"), **CLUSTERD_FLAGS}
 
 
 @cache
-def marathon_flags() -> frozenset[str]:
+def load_marathon_flags() -> frozenset[str]:
     """Return the names of the bundled Marathon's flags, including `disable_NAME` for each boolean flag."""
     kinds = _read_catalogue("marathon")
     return frozenset(kinds) | {f"disable_{name}" for name, kind in kinds.items() if kind == "boolean"}
 
 
-def unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
+def find_unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
     """Yield those of `flags` that the bundled `master`, `agent` or `marathon` accepts but does not implement.
 
     Each result has the flag's name, the phrase by which a message refers to the flag or its value, and the reason. A
@@ -158,14 +158,14 @@ class FlagValue(Free):
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         text = super().read(node, path, reader)
-        kind = self._kind(path[-1])
+        kind = self._find_kind(path[-1])
         if kind is None or text is INVALID or text.startswith("file://"):
             return text
         return kind.read(node, path, reader)
 
-    def _kind(self, flag: str) -> ScalarKind | None:
+    def _find_kind(self, flag: str) -> ScalarKind | None:
         """Return the validator for a flag's value, or None if any text is valid."""
         if flag in LIBPROCESS_SWITCHES:
             return KINDS["boolean"]
-        name = catalogue(self.program).get(flag, "")
+        name = load_mesos_flags(self.program).get(flag, "")
         return Choice({word: word for word in name.split("|")}) if "|" in name else KINDS.get(name)

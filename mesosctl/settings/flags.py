@@ -15,9 +15,9 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from mesosctl.settings.flag_values import catalogue
+from mesosctl.settings.flag_values import load_mesos_flags
 from mesosctl.settings.kinds import Text, Wrong
-from mesosctl.settings.problem import nearest
+from mesosctl.settings.problem import find_closest_match
 
 OWNED_MASTER = {
     "cluster": "mesos.cluster",
@@ -92,7 +92,7 @@ LIBPROCESS = frozenset(
     )
 )
 """Environment variables of libprocess that have no equivalent flag. They are accepted under their own names."""
-_OLDER = {
+_RENAMED_FLAGS = {
     "allowed_capabilities": "effective_capabilities",
     "authenticate": "authenticate_frameworks",
     "authenticate_http": "authenticate_http_readwrite",
@@ -144,9 +144,9 @@ class MesosFlag(OwnedName):
             return text
 
         name: str = super().parse(LIBPROCESS_FLAGS.get(text, text))
-        known_flags = catalogue(self.program).keys()
+        known_flags = load_mesos_flags(self.program).keys()
         if name not in known_flags:
-            name = _OLDER.get(name, name.replace("slave", "agent"))
+            name = _RENAMED_FLAGS.get(name, name.replace("slave", "agent"))
         if name in known_flags and name not in _USELESS:
             return name
 
@@ -154,10 +154,12 @@ class MesosFlag(OwnedName):
             raise Wrong("use `false` to turn a flag off", f"`{name[3:]}: false`")
         is_libprocess = text.startswith("LIBPROCESS_")
         names = LIBPROCESS if is_libprocess else known_flags - _USELESS
-        raise Wrong(f"mesos-{self.program} has no flag `{text}`", nearest(text if is_libprocess else name, names))
+        raise Wrong(
+            f"mesos-{self.program} has no flag `{text}`", find_closest_match(text if is_libprocess else name, names)
+        )
 
     def schema(self) -> dict[str, Any]:
-        names = sorted(catalogue(self.program).keys() - _USELESS - self.owned.keys())
+        names = sorted(load_mesos_flags(self.program).keys() - _USELESS - self.owned.keys())
         return {"anyOf": [{"enum": names}, {"pattern": "^(MESOS|LIBPROCESS)_[A-Za-z0-9_]+$"}, {"pattern": "slave"}]}
 
 

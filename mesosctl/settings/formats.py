@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Integer, Kind, MapOf, ScalarKind, Text, Wrong, describe_node
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
-from mesosctl.settings.references import named_file
+from mesosctl.settings.references import register_file
 from mesosctl.settings.values import ProxyUrl
 from mesosctl.support.text import read_text
 
@@ -288,7 +288,7 @@ class _File(ScalarKind):
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         text = super().read(node, path, reader)
-        return INVALID if text is INVALID else self._read_file(named_file(text, reader), node.mark, reader)
+        return INVALID if text is INVALID else self._read_file(register_file(text, reader), node.mark, reader)
 
     def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         """Return the key's value for this file, or report an error and return `INVALID`."""
@@ -399,7 +399,7 @@ class TarballFile(Text):
         text = super().read(node, path, reader)
         if text is INVALID or "://" in text:
             return text
-        file = named_file(text, reader)
+        file = register_file(text, reader)
         # Unlike `Path.is_file`, this never raises an error for an impossible name, such as one that is too long.
         if not os.path.isfile(file):
             return reader.error(node.mark, f"the file {file} does not exist")

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from mesosctl.settings import formats as form
 from mesosctl.settings import host_range
 from mesosctl.settings.kinds import ScalarKind, Text, Wrong
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 
 SYNTAX = "[NAME=][USER@]ADDRESS[:PORT]"
 _ENTRY = (
@@ -46,7 +46,7 @@ class HostEntry(NamedTuple):
     @property
     def destination(self) -> str:
         """`ADDRESS[:PORT]`."""
-        return text(HostEntry(self.address, port=self.port))
+        return format_entry(HostEntry(self.address, port=self.port))
 
     @property
     def is_for_zookeeper(self) -> bool:
@@ -71,9 +71,9 @@ def parse(text: str) -> HostEntry:
         raise Wrong
 
     return HostEntry(
-        address=_part(form.ADDRESS, match["address"]),
-        name=_name(match["name"]) if match["name"] else None,
-        user=_user(match["user"]) if match["user"] else None,
+        address=_parse_part(form.ADDRESS, match["address"]),
+        name=_parse_name(match["name"]) if match["name"] else None,
+        user=_parse_user(match["user"]) if match["user"] else None,
         port=ports[0] if match["port"] else None,
         scheme=match["scheme"] or "",
         zk_path=match["path"] or "",
@@ -81,16 +81,16 @@ def parse(text: str) -> HostEntry:
     )
 
 
-def text(entry: HostEntry) -> str:
+def format_entry(entry: HostEntry) -> str:
     """Return an entry as text that `parse` accepts."""
     name = f"{entry.name}=" if entry.name else ""
     user = f"{entry.user}@" if entry.user else ""
     ports = "".join(f":{port}" for port in (entry.port, *entry.peer_ports) if port)
-    address = bracketed(entry.address) if ports else entry.address
+    address = bracket_ipv6(entry.address) if ports else entry.address
     return f"{name}{entry.scheme}{user}{address}{ports}{entry.zk_path}"
 
 
-def with_addresses(entries: Sequence[HostEntry]) -> list[HostEntry]:
+def resolve_named_entries(entries: Sequence[HostEntry]) -> list[HostEntry]:
     """Return the entries, with each reference to a host's name replaced by that host's address.
 
     For example, the entry `m1` gets the address 10.0.0.1 if another entry is `m1=10.0.0.1`. It also gets that entry's
@@ -98,14 +98,14 @@ def with_addresses(entries: Sequence[HostEntry]) -> list[HostEntry]:
     """
     named = {entry.name.lower(): entry for entry in entries if entry.name}
 
-    def with_address(entry: HostEntry) -> HostEntry:
+    def resolve_entry(entry: HostEntry) -> HostEntry:
         target = None if entry.name else named.get(entry.address.lower())
         return entry._replace(address=target.address, port=entry.port or target.port) if target else entry
 
-    return list(map(with_address, entries))
+    return list(map(resolve_entry, entries))
 
 
-def merged(first: HostEntry, second: HostEntry) -> HostEntry:
+def merge_entries(first: HostEntry, second: HostEntry) -> HostEntry:
     """Combine two entries for the same host, taking the name, user and port from whichever has them.
 
     Raises `Wrong` if the entries contradict each other.
@@ -129,19 +129,19 @@ def _is_ipv6(text: str) -> bool:
         return False
 
 
-def _name(text: str) -> str:
+def _parse_name(text: str) -> str:
     """Parse a host's name. An IPv4 address is accepted, because a host that was listed by its address has that name."""
-    return _part(form.IP_ADDRESS if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else form.HOST_NAME, text)
+    return _parse_part(form.IP_ADDRESS if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else form.HOST_NAME, text)
 
 
-def _user(text: str) -> str:
+def _parse_user(text: str) -> str:
     if ":" in text:
         expected = "ssh.password or --ask-password; for ZooKeeper's login, zookeeper.credentials"
         raise Wrong("a password does not belong in the address of a host", expected=expected)
-    return _part(form.LOGIN, text)
+    return _parse_part(form.LOGIN, text)
 
 
-def _part(kind: Text, text: str) -> str:
+def _parse_part(kind: Text, text: str) -> str:
     """Parse one part of an entry. An error describes that part instead of the whole entry."""
     try:
         value: str = kind.parse(text)

@@ -37,7 +37,7 @@ def expand(word: str) -> list[str]:
     return [hosts.one(number) for number in hosts.numbers] if hosts else [word]
 
 
-def changed(word: str, change: Callable[[str], Sequence[str]]) -> list[str]:
+def replace_hosts(word: str, change: Callable[[str], Sequence[str]]) -> list[str]:
     """Replace each host in `word` by the words that `change` returns for it, and return all resulting words.
 
     `change` returns an empty list to remove a host. Consecutive hosts that it leaves unchanged stay together as a
@@ -65,9 +65,9 @@ def changed(word: str, change: Callable[[str], Sequence[str]]) -> list[str]:
 def _parse(word: str) -> _Range | None:
     """Return the range in a word, or None if it has none. Raises `Wrong` for an invalid range."""
     if match := re.search(NUMBERS, word):
-        hosts = _of_numbers(match)
+        hosts = _parse_number_range(match)
     elif match := re.search(_ADDRESSES, word):
-        hosts = _of_addresses(match)
+        hosts = _parse_address_range(match)
     else:
         return None
 
@@ -82,7 +82,7 @@ def _parse(word: str) -> _Range | None:
     return hosts
 
 
-def _of_numbers(match: re.Match[str]) -> _Range:
+def _parse_number_range(match: re.Match[str]) -> _Range:
     """Return the range for a match such as `[01:20]`.
 
     The first number sets the width, so `[01:20]` gives 01, 02 and so on, and `[1:20]` gives 1, 2.
@@ -90,12 +90,12 @@ def _of_numbers(match: re.Match[str]) -> _Range:
     width = len(match["first"])
     return _Range(
         range(int(match["first"]), int(match["last"]) + 1),
-        one=lambda number: _in_place_of(match, f"{number:0{width}}"),
-        several=lambda first, last: _in_place_of(match, f"[{first:0{width}}:{last:0{width}}]"),
+        one=lambda number: _replace_match(match, f"{number:0{width}}"),
+        several=lambda first, last: _replace_match(match, f"[{first:0{width}}:{last:0{width}}]"),
     )
 
 
-def _of_addresses(match: re.Match[str]) -> _Range:
+def _parse_address_range(match: re.Match[str]) -> _Range:
     """Return the range for a match such as `10.0.0.21-40` or `10.0.0.21-10.0.0.40`."""
     omitted_prefix = "" if "." in match["last"] else match["first"].rpartition(".")[0] + "."
     try:
@@ -104,12 +104,12 @@ def _of_addresses(match: re.Match[str]) -> _Range:
         expected = "a range such as 10.0.0.21-40 or 10.0.0.21-10.0.0.40"
         raise Wrong(f"`{match[0]}` is not a range of addresses", expected=expected) from None
 
-    def several(first: int, last: int) -> str:
-        return _in_place_of(match, f"{IPv4Address(first)}-{str(IPv4Address(last)).removeprefix(omitted_prefix)}")
+    def format_subrange(first: int, last: int) -> str:
+        return _replace_match(match, f"{IPv4Address(first)}-{str(IPv4Address(last)).removeprefix(omitted_prefix)}")
 
-    return _Range(numbers, one=lambda number: _in_place_of(match, str(IPv4Address(number))), several=several)
+    return _Range(numbers, one=lambda number: _replace_match(match, str(IPv4Address(number))), several=format_subrange)
 
 
-def _in_place_of(match: re.Match[str], text: str) -> str:
+def _replace_match(match: re.Match[str], text: str) -> str:
     """Return the searched word, with `text` in place of the matched part."""
     return match.string[: match.start()] + text + match.string[match.end() :]

@@ -15,7 +15,7 @@ from types import MappingProxyType
 from typing import Any
 
 from mesosctl.settings import nodes
-from mesosctl.settings.problem import nearest
+from mesosctl.settings.problem import find_closest_match
 from mesosctl.settings.reader import ANY, INVALID, KeyPath, SettingsReader
 
 _TRUE = frozenset(("true", "yes", "on"))
@@ -199,7 +199,7 @@ class Choice(ScalarKind):
         word = text if text in self.words or text in self.synonyms else text.lower()
         word = self.synonyms.get(word, word)
         if word not in self.words:
-            raise Wrong(f"`{text}` is not a known value", nearest(text, self.words))
+            raise Wrong(f"`{text}` is not a known value", find_closest_match(text, self.words))
         return self.words[word]
 
     def schema(self) -> dict[str, Any]:
@@ -242,7 +242,7 @@ class ListOf(Kind):
         self.expected = f"a list such as [{example}]" if example else "a list"
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        items = self.items(node, path, reader)
+        items = self.read_item_nodes(node, path, reader)
         if items is None:
             return INVALID
         if len(items) < self.minimum:
@@ -251,7 +251,7 @@ class ListOf(Kind):
         values: list[Any] = []
         for index, item in enumerate(items):
             item_path = (*path, str(index))
-            reader.place(item_path, item.mark)
+            reader.record_position(item_path, item.mark)
             value = self.item.read(item, (*path[:-1], f"{path[-1]}[{index}]"), reader)
             if value is not INVALID and value in values:
                 reader.warning(item.mark, f"listed twice in `{path[-1]}`")
@@ -259,14 +259,14 @@ class ListOf(Kind):
                 values.append(value)
         return tuple(values)
 
-    def items(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> list[nodes.Node] | None:
+    def read_item_nodes(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> list[nodes.Node] | None:
         """Return the nodes of the list's values. If the node is neither a list nor text, report that and return
         None.
         """
         if isinstance(node, nodes.Sequence):
             return node.items
         if isinstance(node, nodes.Scalar) and not node.null:
-            return [node] if self.is_phrase else [*nodes.words(node)]
+            return [node] if self.is_phrase else [*nodes.split_words(node)]
         if self.secret:
             reader.hide(node.mark)
         reader.error(node.mark, f"`{path[-1]}` is {describe_node(node)}", expected=self.expected)
@@ -301,7 +301,7 @@ class MapOf(Kind):
                 reader.error(key, f"`{name}` is given twice under different names")
                 continue
 
-            reader.place((*path, name), key.mark)
+            reader.record_position((*path, name), key.mark)
             parsed = self.value.read(value, (*path, name), reader)
             if parsed is INVALID:
                 reader.invalidate((*path, name))

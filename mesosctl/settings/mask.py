@@ -17,7 +17,7 @@ import threading
 from typing import Protocol
 from urllib.parse import quote
 
-from mesosctl.settings.references import HasSecrets, masks
+from mesosctl.settings.references import HasSecrets, list_secret_texts
 from mesosctl.support.substrings import Substrings
 
 HIDDEN = "********"
@@ -52,9 +52,9 @@ BODY = re.compile(
 """Matches a line in the body of a key: base64, a header or an empty line."""
 TAIL = re.compile(r"[-+ \t>]*[A-Za-z0-9+/=]*\s*")
 """Matches the last line of a key's body, which may be shorter than `BODY` allows."""
-LONE = re.compile(r"[-+ ](?![0-9a-fA-F]+$)[A-Za-z0-9+/]{40,}={0,2}")
+LONE_KEY_LINE = re.compile(r"[-+ ](?![0-9a-fA-F]+$)[A-Za-z0-9+/]{40,}={0,2}")
 """Matches a long base64 line in a diff. It may be the middle of a key whose BEGIN and END are outside the hunk."""
-PATIENCE = 3
+MAX_NON_KEY_LINES = 3
 """After this many consecutive lines that are not like a key's body, a key without an END line counts as cut off."""
 
 
@@ -67,16 +67,18 @@ def hide_keys(text: str) -> str:
     if PRIVATE not in text and "@@" not in text:
         return text
 
-    tracker = _Keys(diff=re.search(r"^@@ ", text, re.MULTILINE) is not None)
+    tracker = _KeyTracker(diff=re.search(r"^@@ ", text, re.MULTILINE) is not None)
     shown: list[str] = []
     for line in text.split("\n"):
-        masked_line, lacks_begin = tracker.line(line)
+        masked_line, lacks_begin = tracker.mask_line(line)
         if lacks_begin:
             _hide_above(shown)
         shown.append(masked_line)
 
     return "\n".join(
-        line for line, next_line in zip(shown, [*shown[1:], ""], strict=True) if not _repeats(line, next_line)
+        line
+        for line, next_line in zip(shown, [*shown[1:], ""], strict=True)
+        if not _is_repeated_hidden_line(line, next_line)
     )
 
 
@@ -93,10 +95,10 @@ def _hide_above(lines: list[str]) -> None:
         if not (TAIL if may_be_short else BODY).fullmatch(lines[index]):
             break
         seen_signs.add(sign)
-        lines[index] = _hidden(lines[index])
+        lines[index] = _hide_line(lines[index])
 
 
-def _hidden(line: str) -> str:
+def _hide_line(line: str) -> str:
     """Return asterisks in place of a line of a key. A diff's sign is kept, and so is an empty line."""
     if not line.strip("-+ \t\r"):
         return line
@@ -104,12 +106,12 @@ def _hidden(line: str) -> str:
     return f"{sign}{HIDDEN}"
 
 
-def _repeats(line: str, following: str) -> bool:
+def _is_repeated_hidden_line(line: str, following: str) -> bool:
     """Whether a line is completely hidden, and the next line is the same."""
     return line == following and line.endswith(HIDDEN) and len(line) <= len(HIDDEN) + 1
 
 
-class _Keys:
+class _KeyTracker:
     """Hides private keys one line at a time, and remembers between lines whether it is inside a key.
 
     `diff` says that the text is a unified diff.
@@ -117,62 +119,64 @@ class _Keys:
 
     def __init__(self, *, diff: bool = False) -> None:
         self._diff = diff
-        self._inside = ""
+        self._block_type = ""
         """The type of the PEM block that the next line is in, or "" outside of blocks."""
-        self._signed = diff
+        self._has_diff_signs = diff
         """Whether the block's lines begin with a diff's sign. If not, a leading `+` is part of the key."""
-        self._others = 0
+        self._non_key_lines = 0
         """How many consecutive lines inside a key did not look like its body."""
-        self._lone = False
+        self._in_lone_key = False
         """Whether the last line of a diff looked like part of a key, although no BEGIN line came before it."""
 
-    def line(self, line: str) -> tuple[str, bool]:
+    def mask_line(self, line: str) -> tuple[str, bool]:
         """Return the line with any key in it hidden, and whether it is the END line of a key whose BEGIN was not seen.
 
         In that case the earlier lines were not recognised as a key, and the caller may still hide them.
         """
         markers = list(MARKER.finditer(line))
         if not markers:
-            return self._between(line), False
+            return self._mask_line_without_marker(line), False
 
         lacks_begin, shown, position = False, "", 0
         for marker in markers:
             # A key on a single line, as in JSON, has its body between the markers. If it is cut off, one marker is
             # missing.
-            shown += self._within(line[position : marker.start()], ends=marker[1] == "END" and PRIVATE in marker[2])
+            shown += self._mask_part(line[position : marker.start()], ends=marker[1] == "END" and PRIVATE in marker[2])
             shown += marker[0]
             position = marker.end()
-            if marker[1] == "END" and not self._inside:
+            if marker[1] == "END" and not self._block_type:
                 lacks_begin = PRIVATE in marker[2] and not line[: marker.start()].strip("-+ \t>")
-            self._inside = marker[2] if marker[1] == "BEGIN" else ""
+            self._block_type = marker[2] if marker[1] == "BEGIN" else ""
 
-        self._signed = self._diff or markers[0].start() > 0
-        self._others, self._lone = 0, False
-        return shown + self._within(line[position:], ends=False), lacks_begin
+        self._has_diff_signs = self._diff or markers[0].start() > 0
+        self._non_key_lines, self._in_lone_key = 0, False
+        return shown + self._mask_part(line[position:], ends=False), lacks_begin
 
-    def _within(self, part: str, *, ends: bool) -> str:
+    def _mask_part(self, part: str, *, ends: bool) -> str:
         """Mask the text before, between or after the markers of a line.
 
         `ends` says that the END marker of a private key follows. Base64 text just before it is then hidden, even if no
         BEGIN marker was seen.
         """
-        if PRIVATE in self._inside and part.strip("-+ \t\r"):
+        if PRIVATE in self._block_type and part.strip("-+ \t\r"):
             return HIDDEN
         return re.sub(r"(?:[A-Za-z0-9+/=]|\\[nr]){16,}$", HIDDEN, part) if ends else part
 
-    def _between(self, line: str) -> str:
+    def _mask_line_without_marker(self, line: str) -> str:
         """Mask a line that has no BEGIN or END marker, if it seems to belong to a private key."""
-        if PRIVATE in self._inside:
+        if PRIVATE in self._block_type:
             if BODY.fullmatch(line):
-                self._others = 0
-                return _hidden(line if self._signed else line.lstrip("+"))
-            self._others += 1
-            if self._others >= PATIENCE:
-                self._inside = ""
-        elif self._diff and not self._inside:
+                self._non_key_lines = 0
+                return _hide_line(line if self._has_diff_signs else line.lstrip("+"))
+            self._non_key_lines += 1
+            if self._non_key_lines >= MAX_NON_KEY_LINES:
+                self._block_type = ""
+        elif self._diff and not self._block_type:
             # A long base64 line starts a possible key, and shorter base64 lines continue it.
-            self._lone = LONE.fullmatch(line) is not None or (self._lone and TAIL.fullmatch(line) is not None)
-            return _hidden(line) if self._lone else line
+            self._in_lone_key = LONE_KEY_LINE.fullmatch(line) is not None or (
+                self._in_lone_key and TAIL.fullmatch(line) is not None
+            )
+            return _hide_line(line) if self._in_lone_key else line
         return line
 
 
@@ -199,7 +203,9 @@ class Mask:
     """
 
     def __init__(self, cluster: MaskedCluster) -> None:
-        spellings = {spelling for value in masks(cluster) if value for spelling in _spellings(cluster, value)}
+        spellings = {
+            spelling for value in list_secret_texts(cluster) if value for spelling in _list_spellings(cluster, value)
+        }
         self._spellings = Substrings(spellings)
 
         # socat's credentials file contains only `user:password`, so a password there is recognised by the user name.
@@ -210,35 +216,35 @@ class Mask:
         # Cache the results, because some diffs grow with the number of hosts, and most hosts report the same texts.
         self._without_values = functools.lru_cache(maxsize=1024)(self._hide_values)
         self._without_keys = functools.lru_cache(maxsize=256)(hide_keys)
-        self._turn = threading.Lock()
+        self._lock = threading.Lock()
 
     def __call__(self, text: str) -> str:
         # Without the lock, every thread would mask the same long text before the first result is cached.
-        with self._turn:
-            return self._without_values(self._without_keys(text) if "\n" in text else self._line(text))
+        with self._lock:
+            return self._without_values(self._without_keys(text) if "\n" in text else self._hide_key_in_line(text))
 
     def _hide_values(self, text: str) -> str:
         """Hide the known secrets in a text, and everything that its context shows to be a secret."""
         # Only the spellings that occur are compiled. A pattern of all would be slow to compile, because each host adds
         # keys and passwords.
         # They come longest first, because one spelling may contain a shorter one.
-        if present := self._spellings.found_in(text):
+        if present := self._spellings.find_in(text):
             text = re.sub("|".join(map(re.escape, present)), HIDDEN, text)
         if self._login:
             text = self._login.sub(rf"\1{HIDDEN}", text)
         return PLACES.sub(lambda match: f"{match[match.lastgroup or 0]}{HIDDEN}", text)
 
-    def _line(self, line: str) -> str:
+    def _hide_key_in_line(self, line: str) -> str:
         """Hide a single line if it belongs to a private key, judging by the earlier lines of the same thread."""
-        keys: _Keys | None = getattr(self._thread, "keys", None)
+        keys: _KeyTracker | None = getattr(self._thread, "keys", None)
         if keys is None:
             if PRIVATE not in line:
                 return line
-            keys = self._thread.keys = _Keys()
-        return keys.line(line)[0]
+            keys = self._thread.keys = _KeyTracker()
+        return keys.mask_line(line)[0]
 
 
-def _spellings(cluster: MaskedCluster, value: str) -> set[str]:
+def _list_spellings(cluster: MaskedCluster, value: str) -> set[str]:
     """Return the forms that a secret may have in a file: plain, and escaped for URLs, XML, JSON or a shell.
 
     They include forms with a doubled `%`, and the base64 of `PROXY_USER:secret` that HTTP Basic authentication uses.

@@ -50,7 +50,7 @@ class Mapping:
 Node = Scalar | Sequence | Mapping
 
 
-def words(scalar: Scalar, separators: str = ",") -> Iterator[Scalar]:
+def split_words(scalar: Scalar, separators: str = ",") -> Iterator[Scalar]:
     """Split a scalar at white space and at the characters in `separators`, and yield a scalar for each word.
 
     Each word gets its own position if the scalar is written on one line, without escapes. Otherwise all words get the

@@ -42,7 +42,7 @@ class InventoryProblem:
         place = f"{self.file}:{self.line}:{self.column}" if self.line else str(self.file)
         lines = [f"{place}: {self.severity}: {printable_line(self.message)}"]
         if self.source.strip():
-            lines += ["  " + line for line in _pointed(self.source, self.caret)]
+            lines += ["  " + line for line in _format_source_with_caret(self.source, self.caret)]
         if self.expected:
             lines.append(f"  expected: {printable_line(self.expected)}")
         if self.suggestion:
@@ -73,28 +73,28 @@ class InvalidInventory(InventoryError):
         super().__init__(f"{count} error{'s' if count != 1 else ''}\n{details}", where=str(file))
 
 
-def nearest(word: str, choices: Iterable[str]) -> str:
+def find_closest_match(word: str, choices: Iterable[str]) -> str:
     """Return the choice that a mistyped word most resembles, or "" if none is close. Ignores case and punctuation."""
     import difflib
 
-    def plain(text: str) -> str:
+    def normalize(text: str) -> str:
         return re.sub(r"[^a-z0-9]", "", text.lower())
 
-    by_plain = {plain(choice): choice for choice in choices}
-    matches = difflib.get_close_matches(plain(word), by_plain, n=1, cutoff=0.7)
+    by_plain = {normalize(choice): choice for choice in choices}
+    matches = difflib.get_close_matches(normalize(word), by_plain, n=1, cutoff=0.7)
     return by_plain[matches[0]] if matches else ""
 
 
-def _pointed(source: str, caret: int) -> tuple[str, str]:
+def _format_source_with_caret(source: str, caret: int) -> tuple[str, str]:
     """Return two lines: the source line, made safe for a terminal, and a line with a caret under the position."""
     if len(source) > WIDTH:
         start = max(0, min(caret - WIDTH // 2, len(source) - WIDTH))
         source, caret = source[start : start + WIDTH], caret - start
     shown = printable_line(source)
-    return shown, "".join(_blank(c) for c in shown[:caret]) + "^"
+    return shown, "".join(_make_padding(c) for c in shown[:caret]) + "^"
 
 
-def _blank(character: str) -> str:
+def _make_padding(character: str) -> str:
     """Return white space that is as wide on a terminal as the character."""
     if character == "\t" or character.isascii():
         return "\t" if character == "\t" else " "

@@ -81,27 +81,27 @@ class SettingsReader:
         self._broken: set[KeyPath] = set()
         self._malformed: set[Mark] = set()
 
-    def place(self, path: KeyPath, mark: Mark) -> None:
+    def record_position(self, path: KeyPath, mark: Mark) -> None:
         """Remember where the value at a path is written."""
         self._places[path] = mark
 
-    def given(self, path: KeyPath) -> bool:
+    def has_value(self, path: KeyPath) -> bool:
         """Whether the inventory has a value at this path, valid or not."""
         return path in self._places
 
-    def clear(self, path: KeyPath, mark: Mark) -> None:
+    def record_null(self, path: KeyPath, mark: Mark) -> None:
         """Remember that the inventory sets a key to `null`."""
         self._cleared[path] = mark
 
     def mentions(self, path: KeyPath) -> bool:
         """Whether the inventory sets a key, either to a value or to `null`."""
-        return self.given(path) or path in self._cleared
+        return self.has_value(path) or path in self._cleared
 
-    def lines(self) -> dict[KeyPath, int]:
+    def get_key_lines(self) -> dict[KeyPath, int]:
         """Return the line of each key that the inventory mentions."""
         return {path: mark.line for path, mark in (self._places | self._cleared).items()}
 
-    def broken(self, path: KeyPath) -> bool:
+    def is_invalid(self, path: KeyPath) -> bool:
         """Whether the value at this path was reported as invalid."""
         return path in self._broken
 
@@ -112,7 +112,7 @@ class SettingsReader:
             self.findings[UnplacedProblem(Severity.ERROR, mark, message, expected, suggestion)] = None
         return INVALID
 
-    def malformed(self, mark: Mark, message: str) -> None:
+    def report_invalid_yaml(self, mark: Mark, message: str) -> None:
         """Report invalid YAML at a position, and suppress later errors at the same position."""
         self.error(mark, message)
         self._malformed.add(mark)
@@ -129,7 +129,7 @@ class SettingsReader:
         """Remember that the value at a path is unusable."""
         self._broken.add(path)
 
-    def where(self, path: KeyPath) -> Mark:
+    def find_position(self, path: KeyPath) -> Mark:
         """Return the position of a key, or of the nearest enclosing section if the inventory does not have the key."""
         while path not in self._places:
             path = path[:-1]
@@ -154,4 +154,4 @@ class SettingsReader:
             if any(key_path[:length] in self._broken for length in range(len(key_path) + 1)):
                 return
 
-        self.findings[UnplacedProblem(severity, self.where(path), message, expected, suggestion)] = None
+        self.findings[UnplacedProblem(severity, self.find_position(path), message, expected, suggestion)] = None

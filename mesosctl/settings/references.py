@@ -18,7 +18,7 @@ from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Kind, describe_node
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.settings.values import Secret
-from mesosctl.support.text import utf16
+from mesosctl.support.text import detect_utf16
 
 LITERAL = "literal"
 """The reference of a `Secret` that is written in the inventory itself."""
@@ -77,7 +77,7 @@ class SecretKind(Kind):
         if not text or not text.isprintable():
             return reader.error(node, "`file:` needs a path", expected="file:PATH")
 
-        path = named_file(text, reader)
+        path = register_file(text, reader)
         try:
             with path.open("rb") as file:
                 if os.fstat(file.fileno()).st_mode & 0o077:
@@ -172,7 +172,7 @@ def read_literal_secret(
     return Secret(LITERAL, value)
 
 
-def secret(reference: str, *, option: str | None = None) -> Secret:
+def read_secret_reference(reference: str, *, option: str | None = None) -> Secret:
     """Return the secret for a reference that was given on the command line, in `option`.
 
     Raises UsageError if the text is not a reference, or if the secret is unreadable, empty or has several lines.
@@ -182,7 +182,7 @@ def secret(reference: str, *, option: str | None = None) -> Secret:
         value = os.environ.get(rest)
     elif scheme == "file" and rest:
         try:
-            with resolve(rest, Path()).open("rb") as file:
+            with resolve_path(rest, Path()).open("rb") as file:
                 value = _read_text(file)[:MAX_SIZE].removesuffix("\n").removesuffix("\r")
         except (OSError, UnicodeDecodeError) as error:
             reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
@@ -195,7 +195,7 @@ def secret(reference: str, *, option: str | None = None) -> Secret:
     return Secret(reference, value)
 
 
-def resolve(text: str, folder: Path) -> Path:
+def resolve_path(text: str, folder: Path) -> Path:
     """Return the file that a path in the inventory refers to. A relative path starts at `folder`.
 
     `~` is the home directory. `${NAME:-PATH}` is the environment variable NAME, or PATH if that is not set.
@@ -208,12 +208,12 @@ def resolve(text: str, folder: Path) -> Path:
         return folder / text
 
 
-def named_file(text: str, reader: SettingsReader) -> Path:
+def register_file(text: str, reader: SettingsReader) -> Path:
     """Resolve the path of a file that the inventory refers to, record it in `reader.files`, and return it.
 
     A copy of the inventory needs the recorded files too.
     """
-    path = resolve(text, reader.folder)
+    path = resolve_path(text, reader.folder)
     reader.files[path] = None
     return path
 
@@ -224,7 +224,7 @@ class HasSecrets(Protocol):
     def list_secrets(self) -> list[Secret]: ...
 
 
-def masks(cluster: HasSecrets) -> tuple[str, ...]:
+def list_secret_texts(cluster: HasSecrets) -> tuple[str, ...]:
     """Return the texts that must be masked, the longest first: every secret's value, and each line of a key."""
     texts: set[str] = set()
     for secret in cluster.list_secrets():
@@ -240,7 +240,7 @@ def _read_text(file: BinaryIO) -> str:
     A UTF-8 byte-order mark is kept, because existing passwords and passphrases may include it.
     """
     data = file.read(4 * (MAX_SIZE + 4))
-    return data.decode("utf-16" if utf16(data) else "utf-8")
+    return data.decode("utf-16" if detect_utf16(data) else "utf-8")
 
 
 def _is_one_line(value: str) -> bool:

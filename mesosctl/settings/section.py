@@ -14,7 +14,7 @@ from typing import Any
 from mesosctl.settings import nodes
 from mesosctl.settings.fields import Key, collect_keys
 from mesosctl.settings.kinds import Choice, Kind, describe_node
-from mesosctl.settings.problem import nearest
+from mesosctl.settings.problem import find_closest_match
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 
 Finish = Callable[[dict[str, Any], KeyPath, SettingsReader], None]
@@ -38,14 +38,14 @@ class Section(Kind):
         self._finish = finish
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        values = self.values(node, path, reader)
+        values = self.read_values(node, path, reader)
         if values is None or any(key.required and key.name not in values for key in self.keys.values()):
             return INVALID
         if self._finish:
             self._finish(values, path, reader)
         return self.model(**{self.keys[name].field_name or name: value for name, value in values.items()})
 
-    def values(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> dict[str, Any] | None:
+    def read_values(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> dict[str, Any] | None:
         """Read a mapping, and return its valid values by key. Return None if the node is not a mapping."""
         if isinstance(node, nodes.Scalar) and node.null:
             node = nodes.Mapping(node.mark)
@@ -81,9 +81,9 @@ class Section(Kind):
     ) -> None:
         """Read the value of one key, and add it to `values` if it is valid."""
         if key.optional and isinstance(node, nodes.Scalar) and node.null:
-            reader.clear(path, node.mark)
+            reader.record_null(path, node.mark)
             return
-        reader.place(path, node.mark)
+        reader.record_position(path, node.mark)
         value = key.kind.read(node, path, reader)
         if value is INVALID:
             reader.invalidate(path)
@@ -107,7 +107,7 @@ class Section(Kind):
             )
             return ""
 
-        meant = nearest(word, self._by_word)
+        meant = find_closest_match(word, self._by_word)
         reader.error(
             mark,
             f"unknown key `{word}`{where}",
@@ -148,7 +148,7 @@ class Overrides(Kind):
         self.section = section
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        values = self.section.values(node, path, reader)
+        values = self.section.read_values(node, path, reader)
         return INVALID if values is None else values
 
     def schema(self) -> dict[str, Any]:
@@ -180,10 +180,10 @@ class Abbreviated(Section):
         self._expand = expand
         self._short_types = short_types
 
-    def values(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> dict[str, Any] | None:
+    def read_values(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> dict[str, Any] | None:
         is_short = isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and not node.null)
         expanded = self._expand(node) if is_short else None
-        return super().values(expanded or node, path, reader)
+        return super().read_values(expanded or node, path, reader)
 
     def schema(self) -> dict[str, Any]:
         schema = super().schema()

@@ -6,7 +6,7 @@ from dataclasses import field
 
 from mesosctl.errors import InventoryError
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 
 
 @frozen()
@@ -38,5 +38,5 @@ class ProxyUrl:
     port: int
 
     def __str__(self) -> str:
-        host = bracketed(self.host)
+        host = bracket_ipv6(self.host)
         return f"{self.scheme}://{host}:{self.port}/"

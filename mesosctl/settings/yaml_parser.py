@@ -50,8 +50,8 @@ def parse_yaml(text: str, complain: Complain) -> Node | None:
             builder.feed(loader.get_event())
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
-        place = _mark(mark) if mark else Mark(1, 1)
-        complain(place, _syntax(error, text))
+        place = _convert_mark(mark) if mark else Mark(1, 1)
+        complain(place, _describe_syntax_error(error, text))
         return None
     finally:
         loader.dispose()
@@ -65,7 +65,7 @@ def find_end_of_flow_entry(text: str, key: Mark) -> Mark:
     """
     end, depth = key, 0
     for token in yaml.scan(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
-        if _mark(token.start_mark) < key:
+        if _convert_mark(token.start_mark) < key:
             continue
         if depth == 0 and isinstance(token, yaml.FlowEntryToken | yaml.FlowMappingEndToken):
             break
@@ -73,16 +73,16 @@ def find_end_of_flow_entry(text: str, key: Mark) -> Mark:
             depth += 1
         elif isinstance(token, yaml.FlowMappingEndToken | yaml.FlowSequenceEndToken):
             depth -= 1
-        end = _mark(token.end_mark)
+        end = _convert_mark(token.end_mark)
     return end
 
 
-def _mark(mark: Any) -> Mark:
+def _convert_mark(mark: Any) -> Mark:
     """Convert a position of libyaml, which counts from 0, to a `Mark`, which counts from 1."""
     return Mark(mark.line + 1, mark.column + 1)
 
 
-def _syntax(error: yaml.MarkedYAMLError, text: str) -> str:
+def _describe_syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
     """Return a message for a syntax error. The faulty line is examined to recognize some common mistakes."""
     problem = error.problem or "not YAML"
     mark = error.problem_mark
@@ -114,27 +114,29 @@ class _Builder:
 
     def feed(self, event: Any) -> None:
         """Add what one YAML event describes to the tree."""
-        mark = _mark(event.start_mark)
+        mark = _convert_mark(event.start_mark)
         if isinstance(event, yaml.DocumentStartEvent):
-            self._document(mark)
+            self._begin_document(mark)
         elif isinstance(event, yaml.AliasEvent):
-            self._add(self._alias(event.anchor, mark))
+            self._attach_node(self._resolve_alias(event.anchor, mark))
         elif isinstance(event, yaml.ScalarEvent):
-            self._tag(event, mark)
+            self._refuse_tag(event, mark)
             plain = event.style is None or event.style == ""
-            self._start(event, Scalar(mark, _mark(event.end_mark), event.value, plain and event.tag is None))
+            self._begin_node(
+                event, Scalar(mark, _convert_mark(event.end_mark), event.value, plain and event.tag is None)
+            )
         elif isinstance(event, yaml.SequenceStartEvent):
-            self._tag(event, mark)
-            self._push(self._start(event, Sequence(mark)), mark)
+            self._refuse_tag(event, mark)
+            self._push(self._begin_node(event, Sequence(mark)), mark)
         elif isinstance(event, yaml.MappingStartEvent):
-            self._tag(event, mark)
-            self._push(self._start(event, Mapping(mark, is_flow=bool(event.flow_style))), mark)
+            self._refuse_tag(event, mark)
+            self._push(self._begin_node(event, Mapping(mark, is_flow=bool(event.flow_style))), mark)
         elif isinstance(event, yaml.CollectionEndEvent):
             frame = self._open.pop()
             if isinstance(frame.node, Mapping):
-                self._merge(frame.node, frame.merges)
+                self._apply_merges(frame.node, frame.merges)
 
-    def _document(self, mark: Mark) -> None:
+    def _begin_document(self, mark: Mark) -> None:
         if self.root is not None:
             self._abandon(mark, "a second YAML document; an inventory has only one")
 
@@ -143,12 +145,12 @@ class _Builder:
         self._complain(mark, message)
         self.wants_more = False
 
-    def _tag(self, event: Any, mark: Mark) -> None:
+    def _refuse_tag(self, event: Any, mark: Mark) -> None:
         """Report an error if the event has a tag other than those that mark a string."""
         if event.tag not in (None, "!", "tag:yaml.org,2002:str"):
             self._complain(mark, "YAML tags (`!…`) are not supported")
 
-    def _alias(self, anchor: str | None, mark: Mark) -> Node:
+    def _resolve_alias(self, anchor: str | None, mark: Mark) -> Node:
         """Return the node that an alias refers to. If the alias is invalid, report that and return an empty scalar."""
         node = self._anchors.get(anchor or "")
         if node is None:
@@ -159,11 +161,11 @@ class _Builder:
             return node
         return Scalar(mark, mark, "", True)
 
-    def _start(self, event: Any, node: Node) -> Node:
+    def _begin_node(self, event: Any, node: Node) -> Node:
         """Add a new node to the tree, remember its anchor if it has one, and return the node."""
         if event.anchor:
             self._anchors[event.anchor] = node
-        self._add(node)
+        self._attach_node(node)
         return node
 
     def _push(self, node: Node, mark: Mark) -> None:
@@ -172,7 +174,7 @@ class _Builder:
             self._abandon(mark, f"nested deeper than {MAX_DEPTH} levels")
         self._open.append(_Frame(node))
 
-    def _add(self, node: Node) -> None:
+    def _attach_node(self, node: Node) -> None:
         """Add a node to the innermost open collection: as an item of a list, or as a key or a value of a mapping."""
         if not self._open:
             self.root = node
@@ -183,10 +185,10 @@ class _Builder:
         elif frame.key is None:
             frame.key = node
         else:
-            self._entry(frame, frame.key, node)
+            self._add_entry(frame, frame.key, node)
             frame.key = None
 
-    def _entry(self, frame: _Frame, key: Node, value: Node) -> None:
+    def _add_entry(self, frame: _Frame, key: Node, value: Node) -> None:
         """Add a key and its value to an open mapping, or report why not. The value of `<<` is kept until the mapping
         ends.
         """
@@ -203,7 +205,7 @@ class _Builder:
         else:
             frame.node.entries[key.text] = (key, value)
 
-    def _merge(self, node: Mapping, merges: list[Node]) -> None:
+    def _apply_merges(self, node: Mapping, merges: list[Node]) -> None:
         """Copy the entries of the mappings that `<<` refers to into `node`.
 
         The mapping's own keys take precedence, and then those of the mappings that are listed earlier.

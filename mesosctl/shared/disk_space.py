@@ -56,7 +56,7 @@ class DiskSpace(NamedTuple):
     """This is 0 if the file system has no fixed number of inodes, like btrfs."""
 
     @classmethod
-    def of(cls, path: os.PathLike[str] | str) -> DiskSpace:
+    def measure(cls, path: os.PathLike[str] | str) -> DiskSpace:
         """Measure the file system that holds a path. Raises OSError."""
         status = os.statvfs(path)
         usable_blocks = status.f_blocks - status.f_bfree + status.f_bavail
@@ -65,22 +65,27 @@ class DiskSpace(NamedTuple):
     @property
     def free_part(self) -> float:
         """The free fraction of the bytes or of the inodes, whichever is smaller, from 0 to 1."""
-        return min(_part(self.free_bytes, self.total_bytes), _part(self.free_inodes, self.total_inodes))
+        return min(
+            _compute_free_fraction(self.free_bytes, self.total_bytes),
+            _compute_free_fraction(self.free_inodes, self.total_inodes),
+        )
 
     @property
     def is_fuller_in_inodes(self) -> bool:
-        return _part(self.free_inodes, self.total_inodes) < _part(self.free_bytes, self.total_bytes)
+        return _compute_free_fraction(self.free_inodes, self.total_inodes) < _compute_free_fraction(
+            self.free_bytes, self.total_bytes
+        )
 
     @property
     def is_full(self) -> bool:
         """Whether only about the last percent of the bytes or of the inodes is free."""
-        lacks_bytes = self.free_bytes < self._last_bytes
-        lacks_inodes = self.free_inodes < _last_percent(self.total_inodes, least=256, most=5000)
+        lacks_bytes = self.free_bytes < self._minimum_free_bytes
+        lacks_inodes = self.free_inodes < _clamp_one_percent(self.total_inodes, least=256, most=5000)
         return lacks_bytes or lacks_inodes
 
     @property
-    def _last_bytes(self) -> int:
-        return _last_percent(self.total_bytes, least=16 * 2**20, most=2**30)
+    def _minimum_free_bytes(self) -> int:
+        return _clamp_one_percent(self.total_bytes, least=16 * 2**20, most=2**30)
 
     def pressure(self, headroom: float) -> Pressure:
         """Return the level of pressure on the disk. With a headroom of 0, there is none until the disk is full."""
@@ -104,7 +109,7 @@ class DiskSpace(NamedTuple):
 
     def room_until_full(self) -> int:
         """Return how many bytes can be written before the disk is full."""
-        return 0 if self.is_full else self.free_bytes - self._last_bytes
+        return 0 if self.is_full else self.free_bytes - self._minimum_free_bytes
 
     def after_freeing(self, amount: Amount) -> DiskSpace:
         return self._replace(free_bytes=self.free_bytes + amount.bytes, free_inodes=self.free_inodes + amount.inodes)
@@ -115,11 +120,11 @@ class DiskSpace(NamedTuple):
         return f"{1 - self.free_part:.0%} used, {self.free_bytes // 2**20} MB free"
 
 
-def _part(free: int, total: int) -> float:
+def _compute_free_fraction(free: int, total: int) -> float:
     return free / total if total else 1.0
 
 
-def _last_percent(total: int, *, least: int, most: int) -> int:
+def _clamp_one_percent(total: int, *, least: int, most: int) -> int:
     """Return one percent of `total`, kept between `least` and `most` to suit both small and large disks.
 
     The result is at most a quarter of `total`, so that even a tiny disk does not count as full while it is empty.

@@ -43,18 +43,18 @@ class ServerLimits(msgspec.Struct, frozen=True):
     chosen: tuple[tuple[str, int], ...] = ()
     """The name and the value of each limit that the operator has set."""
 
-    def of(self, limit: InputLimit) -> int:
+    def get_value(self, limit: InputLimit) -> int:
         """Return the value that the operator has set for the limit, or else its default."""
         for name, value in self.chosen:
             if name == limit.name:
                 return value
         return limit.default
 
-    def refusal(self, limit: InputLimit, amount: int) -> str:
+    def describe_excess(self, limit: InputLimit, amount: int) -> str:
         """Return the error message for an amount that exceeds a limit. It is worded to follow the name of a field."""
         verb = "is" if limit.unit is LimitUnit.SECONDS else "has"
         remedy = "which is fixed" if limit.is_fixed else "which an operator can raise with --limits"
-        return f"{verb} {amount} {limit.unit}; the limit '{limit.name}' is {self.of(limit)}, {remedy}"
+        return f"{verb} {amount} {limit.unit}; the limit '{limit.name}' is {self.get_value(limit)}, {remedy}"
 
     def __str__(self) -> str:
         return ",".join(f"{name}={value}" for name, value in self.chosen)

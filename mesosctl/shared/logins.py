@@ -87,14 +87,14 @@ def hash_password(password: str, salt: bytes, *, generated: bool = False) -> str
     single round, which matters because a newly elected master verifies the passwords of all agents at once.
     """
     rounds = 1 if generated else ROUNDS
-    return f"pbkdf2-sha256${rounds}${salt.hex()}${_digest(password, salt, rounds)}"
+    return f"pbkdf2-sha256${rounds}${salt.hex()}${_compute_digest(password, salt, rounds)}"
 
 
 def verify_password(password: str, hashed: str) -> bool:
     """Check a password against a hash. If `is_slow(hashed)`, this takes a fraction of a second."""
     parts = _HASH.fullmatch(hashed)
     return parts is not None and hmac.compare_digest(
-        _digest(password, bytes.fromhex(parts[2]), int(parts[1])), parts[3]
+        _compute_digest(password, bytes.fromhex(parts[2]), int(parts[1])), parts[3]
     )
 
 
@@ -103,5 +103,5 @@ def is_slow(hashed: str) -> bool:
     return not hashed.startswith("pbkdf2-sha256$1$")
 
 
-def _digest(password: str, salt: bytes, rounds: int) -> str:
+def _compute_digest(password: str, salt: bytes, rounds: int) -> str:
     return hashlib.pbkdf2_hmac("sha256", password.encode(errors="surrogateescape"), salt, rounds).hex()

@@ -66,7 +66,7 @@ class PatternSize(NamedTuple):
     """The number of atoms, plus groups, alternatives and the members of character sets."""
 
 
-_costly: dict[tuple[str, str], MatchOutcome] = {}
+_slow_outcomes: dict[tuple[str, str], MatchOutcome] = {}
 """The cached outcomes of slow matches, by expression and text, oldest first."""
 
 
@@ -75,11 +75,11 @@ def match_whole(pattern: str, text: str) -> MatchOutcome:
 
     The outcome of a slow match is cached, so that its time is spent only once. A timeout is logged.
     """
-    if cached := _costly.get((pattern, text)):
+    if cached := _slow_outcomes.get((pattern, text)):
         return cached
 
     began = time.thread_time()
-    compiled = _compiled(pattern)
+    compiled = _compile_pattern(pattern)
     if isinstance(compiled, str):
         return MatchOutcome.UNDECIDED
 
@@ -88,23 +88,23 @@ def match_whole(pattern: str, text: str) -> MatchOutcome:
         log.warning("The regular expression %.200r takes too long for %.200r; simplify it", pattern, text)
 
     if time.thread_time() - began > _COSTLY_SECONDS:
-        if len(_costly) >= _MOST_REMEMBERED:
-            del _costly[next(iter(_costly))]
-        _costly[pattern, text] = outcome
+        if len(_slow_outcomes) >= _MOST_REMEMBERED:
+            del _slow_outcomes[next(iter(_slow_outcomes))]
+        _slow_outcomes[pattern, text] = outcome
     return outcome
 
 
 def check_pattern(pattern: str) -> None:
     """Raise PatternError if the expression is invalid or too large."""
-    compiled = _compiled(pattern)
+    compiled = _compile_pattern(pattern)
     if isinstance(compiled, str):
         raise PatternError(compiled)
 
 
-def pattern_size(pattern: str) -> PatternSize:
+def measure_pattern(pattern: str) -> PatternSize:
     """Return the size of the expression with its repetitions expanded. Raise PatternError if it is invalid."""
     try:
-        return _size(_parser.parse(_escaped(pattern)))
+        return _measure_sequence(_parser.parse(_escape_ambiguous_text(pattern)))
     except RecursionError:
         raise PatternError("it is nested too deeply") from None
     except (re.error, OverflowError, ValueError) as error:
@@ -126,21 +126,21 @@ def _match_within_budget(compiled: regex.Pattern[str], text: str) -> MatchOutcom
 
 
 @lru_cache(maxsize=512)
-def _compiled(pattern: str) -> regex.Pattern[str] | str:
+def _compile_pattern(pattern: str) -> regex.Pattern[str] | str:
     """Return the compiled expression, or a string that says why it cannot be compiled."""
     import regex  # it takes 25 ms to load, and most programs never need it
 
     try:
-        if pattern_size(pattern).parts > len(pattern) + MOST_ADDED_PARTS:
+        if measure_pattern(pattern).parts > len(pattern) + MOST_ADDED_PARTS:
             return f"its repetitions add more than {MOST_ADDED_PARTS} parts; use * or + instead of a count"
-        return regex.compile(_escaped(pattern), regex.VERSION0, cache_pattern=False)
+        return regex.compile(_escape_ambiguous_text(pattern), regex.VERSION0, cache_pattern=False)
     except RecursionError:
         return "it is nested too deeply"
     except (regex.error, ValueError) as error:
         return str(error)
 
 
-def _escaped(pattern: str) -> str:
+def _escape_ambiguous_text(pattern: str) -> str:
     """Return the expression with escapes added, so that `regex` gives it the same meaning as `re` does."""
 
     def escape(token: re.Match[str]) -> str:
@@ -151,31 +151,31 @@ def _escaped(pattern: str) -> str:
     return _READ_DIFFERENTLY.sub(escape, pattern)
 
 
-def _size(sequence: Any) -> PatternSize:
+def _measure_sequence(sequence: Any) -> PatternSize:
     """Return the expanded size of a sequence of nodes in the syntax tree that `re` has parsed."""
     atoms = parts = 0
     for operator, argument in sequence:
-        inner = [_size(child) for child in _children(argument)]
+        inner = [_measure_sequence(child) for child in _find_subpatterns(argument)]
         if not inner:
             atoms += 1
             parts += len(argument) if operator is _parser.IN else 1
             continue
 
-        copies = _copies(operator, argument)
+        copies = _count_copies(operator, argument)
         atoms += copies * sum(size.atoms for size in inner)
         parts += 1 + copies * sum(max(1, size.parts) for size in inner)
     return PatternSize(atoms, parts)
 
 
-def _children(argument: object) -> Iterator[Any]:
+def _find_subpatterns(argument: object) -> Iterator[Any]:
     if isinstance(argument, _parser.SubPattern):
         yield argument
     elif isinstance(argument, tuple | list):
         for item in argument:
-            yield from _children(item)
+            yield from _find_subpatterns(item)
 
 
-def _copies(operator: object, argument: Any) -> int:
+def _count_copies(operator: object, argument: Any) -> int:
     """Return how many copies of a node's content `regex` makes when it compiles the node.
 
     A repetition is expanded to its minimum count, plus one copy for the optional rest. Other nodes have one copy.

@@ -15,7 +15,7 @@ _NONCE_BYTES = 12
 
 def fingerprint(key: bytes) -> str:
     """Return a short identifier of the key. It is stored with each secret, to show which key has encrypted it."""
-    return _derive(key, b"fingerprint")[:8].hex()
+    return _derive_key(key, b"fingerprint")[:8].hex()
 
 
 def encrypt(key: bytes, name: str, value: bytes) -> bytes:
@@ -23,7 +23,7 @@ def encrypt(key: bytes, name: str, value: bytes) -> bytes:
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # slow to load, and not every cluster needs it
 
     nonce = os.urandom(_NONCE_BYTES)
-    return nonce + AESGCM(_derive(key, b"encryption")).encrypt(nonce, value, name.encode())
+    return nonce + AESGCM(_derive_key(key, b"encryption")).encrypt(nonce, value, name.encode())
 
 
 def decrypt(key: bytes, name: str, data: bytes) -> bytes | None:
@@ -32,10 +32,10 @@ def decrypt(key: bytes, name: str, data: bytes) -> bytes | None:
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     try:
-        return AESGCM(_derive(key, b"encryption")).decrypt(data[:_NONCE_BYTES], data[_NONCE_BYTES:], name.encode())
+        return AESGCM(_derive_key(key, b"encryption")).decrypt(data[:_NONCE_BYTES], data[_NONCE_BYTES:], name.encode())
     except (InvalidTag, ValueError):
         return None
 
 
-def _derive(key: bytes, purpose: bytes) -> bytes:
+def _derive_key(key: bytes, purpose: bytes) -> bytes:
     return hmac.digest(key, purpose, "sha256")

@@ -50,7 +50,7 @@ class Ending:
         return self.left <= timedelta(0)
 
 
-def ending_soon(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Iterator[Ending]:
+def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Iterator[Ending]:
     """Yield an `Ending` for each kind of certificate that expires soon on any host, beginning with the CA."""
     for kind, subject, notice in (
         (AUTHORITY, "the certificate authority", NOTICE),

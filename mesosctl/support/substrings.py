@@ -29,7 +29,7 @@ class Substrings:
             for start in range(PIECE):
                 self._by_piece.setdefault(string[start : start + PIECE], []).append(string)
 
-    def found_in(self, text: str) -> list[str]:
+    def find_in(self, text: str) -> list[str]:
         """Return the strings that occur in the text, the longest first."""
         pieces = {text[start : start + PIECE] for start in range(0, len(text), PIECE)}
         candidates = self._short.union(*(self._by_piece[piece] for piece in pieces if piece in self._by_piece))

@@ -36,25 +36,25 @@ class InvisibleCharacter(NamedTuple):
         return "replace it with a space" if self.character.isspace() else "delete it"
 
 
-def decoded(data: bytes, errors: str = "strict") -> str:
+def decode_text(data: bytes, errors: str = "strict") -> str:
     """Decode a file's content as UTF-8, or as UTF-16 if it has that byte-order mark, as files from Windows may.
 
     Raise UnicodeDecodeError if it is neither.
     """
-    return data.decode("utf-16" if utf16(data) else "utf-8-sig", errors)
+    return data.decode("utf-16" if detect_utf16(data) else "utf-8-sig", errors)
 
 
-def utf16(data: bytes) -> str:
+def detect_utf16(data: bytes) -> str:
     """Return the UTF-16 codec that a file's byte-order mark indicates, or "" if there is no such mark."""
     return {codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}.get(data[:2], "")
 
 
 def read_text(path: Path) -> str:
     """Return the text of a file that a user wrote, with Unix line ends. Raise OSError or UnicodeDecodeError."""
-    return decoded(path.read_bytes()).replace("\r\n", "\n").replace("\r", "\n")
+    return decode_text(path.read_bytes()).replace("\r\n", "\n").replace("\r", "\n")
 
 
-def invisible_characters(lines: Iterable[str], *, has_comments: bool = True) -> Iterator[InvisibleCharacter]:
+def find_invisible_characters(lines: Iterable[str], *, has_comments: bool = True) -> Iterator[InvisibleCharacter]:
     """Yield the first invisible character of each line that has one.
 
     With `has_comments`, those after a `#` are harmless and are ignored.
@@ -99,12 +99,12 @@ def quoted_if_unprintable(name: str) -> str:
     return name if name.isprintable() else repr(name)
 
 
-def bracketed(address: str) -> str:
+def bracket_ipv6(address: str) -> str:
     """Return an address in the form that can be followed by `:port`, which for IPv6 is in brackets."""
     return f"[{address}]" if ":" in address else address
 
 
-def duration(seconds: float, *, tenths: bool = False) -> str:
+def format_duration(seconds: float, *, tenths: bool = False) -> str:
     """Return a duration rounded to at most two units, such as `3 s`, `1 min 40 s`, `2 h 5 min` or `7 d`.
 
     With `tenths`, a duration of less than a minute has one decimal, as in `3.2 s`.
@@ -124,12 +124,12 @@ def plural(count: int, word: str) -> str:
     return f"{count} {word}{'' if count == 1 else 's'}"
 
 
-def either(words: Sequence[str]) -> str:
+def join_with_or(words: Sequence[str]) -> str:
     """Return the words as `a, b or c`."""
     return " or ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
 
 
-def some(names: Sequence[str], kind: str) -> str:
+def list_some(names: Sequence[str], kind: str) -> str:
     """Return names for a message. Of many, only the first are listed, as in `a, b, c, d, e … (120 tasks)`."""
     return ", ".join(names[:SHOWN]) + (f" … ({len(names)} {kind})" if len(names) > SHOWN else "")
 
@@ -179,10 +179,10 @@ def host_ranges(names: Sequence[str]) -> list[str]:
                 continue
         runs.append((name, name, ""))
 
-    return [first if first == last else _range(first, last) for first, last, _ in runs]
+    return [first if first == last else _format_range(first, last) for first, last, _ in runs]
 
 
-def _range(first: str, last: str) -> str:
+def _format_range(first: str, last: str) -> str:
     """Return a range of names as `h1-h3`, or in the inventory's notations `10.0.0.1-3` and `node[1:3].corp`."""
     start, end = (re.fullmatch(r"(.*?)(\d+)(\D+)", name) for name in (first, last))
     if start and end:

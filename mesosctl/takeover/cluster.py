@@ -15,14 +15,14 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from mesosctl.errors import MesosctlError
-from mesosctl.inventory.initial import GivenHost, free_name, own_login, usual_login
+from mesosctl.inventory.initial import GivenHost, find_usual_login, free_name, make_ssh_overrides
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
 from mesosctl.settings.kinds import Wrong
 from mesosctl.support.addresses import is_loopback
 from mesosctl.takeover import mesos, proxy, zookeeper
 from mesosctl.takeover.draft import Draft
-from mesosctl.takeover.flags import flags
+from mesosctl.takeover.flags import find_flags
 from mesosctl.takeover.survey import Survey
 
 PROGRAMS = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}
@@ -47,7 +47,7 @@ class Other:
     zookeeper_id: int | None = None
 
 
-def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = None) -> tuple[Draft, list[Other]]:
+def draft_inventory(hosts: Sequence[Read], name: str | None, key_file: Path | None = None) -> tuple[Draft, list[Other]]:
     """Return the draft of the inventory, and the hosts in it that were not surveyed.
 
     `name` is the cluster's name and `key_file` the SSH key, if the operator gave them. Raise MesosctlError if no host
@@ -57,7 +57,7 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
     surveys: dict[str, Survey] = {}
     flags_by_role: dict[Role, dict[str, Mapping[str, str]]] = {role: {} for role in PROGRAMS}
 
-    user, port = usual_login([host.target for host in hosts])
+    user, port = find_usual_login([host.target for host in hosts])
     draft.values["ssh"] = {
         "user": user,
         **({"port": port} if port != 22 else {}),
@@ -65,24 +65,24 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
         **({"key": str(key_file)} if key_file else {}),
     }
 
-    registered = _registered_agents(hosts)
+    registered = _collect_registered_agents(hosts)
     for host in hosts:
-        programs = _programs(host, draft)
+        programs = _find_programs(host, draft)
         if not programs and not host.survey.zookeeper:
             draft.remark(host.target.address, "it runs neither ZooKeeper nor Mesos nor Marathon, and is left out")
             continue
 
-        host_name = _name(host, programs.get(Role.AGENT), registered, draft)
+        host_name = _choose_host_name(host, programs.get(Role.AGENT), registered, draft)
         surveys[host_name] = host.survey
         for role, program_flags in programs.items():
             flags_by_role[role][host_name] = program_flags
-        draft.hosts[host_name] = _host(host, programs, draft)
+        draft.hosts[host_name] = _draft_host(host, programs, draft)
 
         # If the cluster knows the host by another address than the operator does, SSH keeps using the operator's.
         reached_at = (
             {} if draft.hosts[host_name]["address"] == host.target.address else {"address": host.target.address}
         )
-        if ssh := {**reached_at, **own_login(host.target, user, port)}:
+        if ssh := {**reached_at, **make_ssh_overrides(host.target, user, port)}:
             draft.hosts[host_name]["ssh"] = ssh
     if not surveys:
         raise MesosctlError(
@@ -90,13 +90,13 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
             fix="for new hosts, leave out --from: mesosctl init HOST...",
         )
 
-    others = _others(surveys, flags_by_role, draft)
-    _settings(surveys, flags_by_role, name, draft)
-    _known_names(hosts, flags_by_role[Role.AGENT], registered, draft)
+    others = _add_unsurveyed_hosts(surveys, flags_by_role, draft)
+    _draft_settings(surveys, flags_by_role, name, draft)
+    _draft_hosts_file(hosts, flags_by_role[Role.AGENT], registered, draft)
     return draft, others
 
 
-def _registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
+def _collect_registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
     """Return the names under which agents are registered with the master, by their addresses.
 
     An agent that has registered from a loopback address runs on the master's own host.
@@ -109,7 +109,7 @@ def _registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
     return registered
 
 
-def _programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
+def _find_programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
     """Return the flags of a host's master, agent and Marathon, by role.
 
     If any of these three is running, the stopped ones are left out. Otherwise all that are configured count.
@@ -118,7 +118,7 @@ def _programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
     running = {process.program for process in survey.processes}
     by_role: dict[Role, Mapping[str, str]] = {}
     for role, program in PROGRAMS.items():
-        program_flags = flags(survey, program)
+        program_flags = find_flags(survey, program)
         if program_flags is None:
             continue
         if running - {"zookeeper"} and program not in running:
@@ -129,7 +129,7 @@ def _programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
     return by_role
 
 
-def _name(host: Read, agent: Mapping[str, str] | None, registered: Mapping[str, str], draft: Draft) -> str:
+def _choose_host_name(host: Read, agent: Mapping[str, str] | None, registered: Mapping[str, str], draft: Draft) -> str:
     """Return the host's name in the inventory: the one that the operator gave, or else its host name.
 
     An agent keeps the name under which it is registered, because another name would make it a new agent. `agent` has
@@ -151,7 +151,7 @@ def _name(host: Read, agent: Mapping[str, str] | None, registered: Mapping[str, 
     return name if name not in draft.hosts else free_name(set(draft.hosts))
 
 
-def _host(host: Read, programs: Mapping[Role, object], draft: Draft) -> dict[str, Any]:
+def _draft_host(host: Read, programs: Mapping[Role, object], draft: Draft) -> dict[str, Any]:
     """Return a host's entry in `hosts`. Its address is the one by which ZooKeeper's ensemble knows it, if there is
     one.
     """
@@ -161,18 +161,18 @@ def _host(host: Read, programs: Mapping[Role, object], draft: Draft) -> dict[str
     if survey.zookeeper:
         number = survey.zookeeper.myid or 1
         keys["zookeeper_id"] = number
-        peer = zookeeper.peers(survey).get(number)
+        peer = zookeeper.find_peers(survey).get(number)
         if peer and _is_address(peer.address) and peer.address in survey.addresses:
             keys["address"] = peer.address
 
     if Role.AGENT in programs and survey.addresses and any(map(is_loopback, survey.agents)):
-        keys["flags"] = _still_on_loopback(keys["address"], survey)
+        keys["flags"] = _make_loopback_agent_flags(keys["address"], survey)
     if keys["address"] != target.address:
         draft.remark(target.address, f"the other servers know it as {keys['address']}, which is its address here")
     return keys
 
 
-def _still_on_loopback(address: str, survey: Survey) -> dict[str, str]:
+def _make_loopback_agent_flags(address: str, survey: Survey) -> dict[str, str]:
     """Return the flags for an agent that has registered from a loopback address.
 
     Its running executors know it as 127.0.1.1, and would exit if it listened only on the host's address.
@@ -187,14 +187,14 @@ def _is_address(text: str) -> bool:
         return False
 
 
-def _others(
+def _add_unsurveyed_hosts(
     surveys: Mapping[str, Survey], by_role: Mapping[Role, Mapping[str, Mapping[str, str]]], draft: Draft
 ) -> list[Other]:
     """Add the hosts that the surveyed ones refer to, with the roles that follow from that, and return them."""
     surveyed_names = {name for survey in surveys.values() for name in survey.names()}
     surveyed_names |= {str(keys["address"]) for keys in draft.hosts.values()}
     by_address: dict[str, Other] = {}
-    for address, role, zookeeper_id, name in _mentioned(surveys, by_role):
+    for address, role, zookeeper_id, name in _find_mentioned_hosts(surveys, by_role):
         if address in surveyed_names or is_loopback(address):
             continue
         other = by_address.setdefault(address, Other(address))
@@ -202,10 +202,10 @@ def _others(
         other.zookeeper_id = other.zookeeper_id or zookeeper_id
         other.name = other.name or name
 
-    _more_masters(by_address, by_role[Role.MASTER], draft)
+    _assume_more_masters(by_address, by_role[Role.MASTER], draft)
     for other in by_address.values():
         name_in_hosts_file = next(
-            (name for survey in surveys.values() if (name := _looked_up(survey, other.address))), ""
+            (name for survey in surveys.values() if (name := _look_up_in_hosts_file(survey, other.address))), ""
         )
         name = other.name or name_in_hosts_file or ("" if _is_address(other.address) else other.address)
         other.name = name if name and name not in draft.hosts else free_name(set(draft.hosts))
@@ -214,19 +214,19 @@ def _others(
             "roles": tuple(role for role in Role if role in other.roles),
         }
         if Role.ZOOKEEPER in other.roles:
-            keys["zookeeper_id"] = other.zookeeper_id or _free_id(draft, other)
+            keys["zookeeper_id"] = other.zookeeper_id or _guess_zookeeper_id(draft, other)
         draft.hosts[other.name] = keys
     return list(by_address.values())
 
 
-def _free_id(draft: Draft, other: Other) -> int:
+def _guess_zookeeper_id(draft: Draft, other: Other) -> int:
     """Return an unused id for a ZooKeeper server whose real id is unknown, and remark that it is a guess."""
     used = {keys.get("zookeeper_id") for keys in draft.hosts.values()}
     draft.remark(other.address, "its zookeeper_id is a guess: compare it with the myid in its data directory")
     return next(number for number in range(1, 257) if number not in used)
 
 
-def _mentioned(
+def _find_mentioned_hosts(
     surveys: Mapping[str, Survey], by_role: Mapping[Role, Mapping[str, Mapping[str, str]]]
 ) -> Iterator[tuple[str, Role, int | None, str]]:
     """Yield (address, role, ZooKeeper id or None, name or "") for each host that the surveyed hosts refer to.
@@ -235,7 +235,7 @@ def _mentioned(
     Mesos' scripts start a cluster, and the zk:// addresses in flags.
     """
     for survey in surveys.values():
-        for number, peer in zookeeper.peers(survey).items():
+        for number, peer in zookeeper.find_peers(survey).items():
             yield peer.address.strip("[]"), Role.ZOOKEEPER, number, ""
         for address, name in survey.agents.items():
             yield address, Role.AGENT, None, name
@@ -248,12 +248,12 @@ def _mentioned(
 
     for flags_by_host in by_role.values():
         for host, program_flags in flags_by_host.items():
-            zk_address = mesos.election(mesos.url_of(surveys[host], program_flags))
+            zk_address = mesos.parse_zk_url(mesos.url_of(surveys[host], program_flags))
             for server in zk_address.servers if zk_address else ():
                 yield server.rpartition(":")[0].strip("[]") or server, Role.ZOOKEEPER, None, ""
 
 
-def _more_masters(others: Mapping[str, Other], masters: Mapping[str, Mapping[str, str]], draft: Draft) -> None:
+def _assume_more_masters(others: Mapping[str, Other], masters: Mapping[str, Mapping[str, str]], draft: Draft) -> None:
     """If the quorum implies more masters than are known, give that role to unsurveyed ZooKeeper servers.
 
     That is where masters usually run.
@@ -269,7 +269,7 @@ def _more_masters(others: Mapping[str, Other], masters: Mapping[str, Mapping[str
             )
 
 
-def _looked_up(survey: Survey, address: str) -> str:
+def _look_up_in_hosts_file(survey: Survey, address: str) -> str:
     for line in survey.files.get("/etc/hosts", "").splitlines():
         words = line.partition("#")[0].split()
         if len(words) > 1 and words[0] == address:
@@ -277,7 +277,7 @@ def _looked_up(survey: Survey, address: str) -> str:
     return ""
 
 
-def _settings(
+def _draft_settings(
     surveys: Mapping[str, Survey],
     by_role: Mapping[Role, dict[str, Mapping[str, str]]],
     name: str | None,
@@ -286,27 +286,27 @@ def _settings(
     """Set the cluster's name and its settings for the proxy, SELinux, ZooKeeper, Mesos and Marathon in the draft."""
     masters, agents, marathons = (by_role[role] for role in PROGRAMS)
     name_on_masters = next((flags["cluster"] for flags in masters.values() if flags.get("cluster")), "")
-    draft.values["name"] = name or _cluster_name(name_on_masters) or "mesos"
+    draft.values["name"] = name or _parse_cluster_name(name_on_masters) or "mesos"
 
-    proxy.describe(surveys, draft)
-    _selinux(surveys, draft)
-    zookeeper.describe({host: survey for host, survey in surveys.items() if survey.zookeeper}, draft)
+    proxy.draft_settings(surveys, draft)
+    _draft_selinux(surveys, draft)
+    zookeeper.draft_settings({host: survey for host, survey in surveys.items() if survey.zookeeper}, draft)
 
     draft.values["distribution"] = "preinstalled"
     if prefixes := Counter(surveys[host].prefix for host in (*masters, *agents) if surveys[host].prefix):
         draft.set(("mesos", "prefix"), prefixes.most_common(1)[0][0])
 
     if masters:
-        mesos.masters(masters, surveys, draft)
+        mesos.draft_masters(masters, surveys, draft)
         if draft.values.get("mesos", {}).get("cluster") == draft.values["name"]:
             del draft.values["mesos"]["cluster"]
     if agents:
-        mesos.agents(agents, draft)
+        mesos.draft_agents(agents, draft)
     if marathons:
-        mesos.marathons(marathons, surveys, draft)
+        mesos.draft_marathons(marathons, surveys, draft)
 
 
-def _cluster_name(text: str) -> str:
+def _parse_cluster_name(text: str) -> str:
     """Return the text as a cluster's name, or "" if it is not valid as one."""
     try:
         return str(form.CLUSTER_NAME.parse(text)) if text else ""
@@ -314,7 +314,7 @@ def _cluster_name(text: str) -> str:
         return ""
 
 
-def _selinux(surveys: Mapping[str, Survey], draft: Draft) -> None:
+def _draft_selinux(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set `selinux` to the mode that all hosts have, both now and after a reboot, or else to `unmanaged`."""
     modes = {survey.selinux for survey in surveys.values() if survey.selinux}
     for survey in surveys.values():
@@ -330,7 +330,7 @@ def _selinux(surveys: Mapping[str, Survey], draft: Draft) -> None:
     draft.values["selinux"] = modes.pop() if len(modes) == 1 else "unmanaged"
 
 
-def _known_names(
+def _draft_hosts_file(
     hosts: Sequence[Read], agents: Mapping[str, Mapping[str, str]], registered: Mapping[str, str], draft: Draft
 ) -> None:
     """Set `hosts_file: false` if all agents are registered under IP addresses instead of names.

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from mesosctl.inventory.spec import INVENTORY
 from mesosctl.settings.references import holds_secret
 from mesosctl.settings.section import Section
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 
 Place = tuple[str, ...]
 """The path of a key of the inventory."""
@@ -59,18 +59,18 @@ class Draft:
             hosts = groups.setdefault(what, [])
             if where:
                 hosts.append(where)
-        return [f"{some(hosts, 'hosts')}: {what}" if hosts else what for what, hosts in groups.items()]
+        return [f"{list_some(hosts, 'hosts')}: {what}" if hosts else what for what, hosts in groups.items()]
 
     def set(self, place: Place, value: Any) -> None:
         """Set a key, unless the value is that key's default."""
-        if default(place) == value:
+        if find_default(place) == value:
             return
         section = self.values
         for name in place[:-1]:
             section = section.setdefault(name, {})
         section[place[-1]] = value
 
-    def secret(self, variable: str, what: str) -> str:
+    def refer_to_secret(self, variable: str, what: str) -> str:
         """Record a secret that the operator must provide in a variable, and return the reference for the inventory.
 
         The inventory never contains the secret itself.
@@ -78,7 +78,7 @@ class Draft:
         self.secrets.setdefault(variable, NeededSecret(variable, what))
         return f"env:{variable}"
 
-    def agree(self, by_host: Mapping[str, Mapping[str, str]], what: str) -> dict[str, str]:
+    def choose_common_settings(self, by_host: Mapping[str, Mapping[str, str]], what: str) -> dict[str, str]:
         """Return for each setting the value that most hosts have, and add a remark for each host that differs.
 
         A setting that most hosts lack is left out. `what` is the service or file that the remarks name.
@@ -93,31 +93,31 @@ class Draft:
             is_secret = any(holds_secret(name, value) for value in values.values() if value)
             for host, value in values.items():
                 if value != common:
-                    difference = f"another {name}" if is_secret else _difference(name, value, common)
+                    difference = f"another {name}" if is_secret else _describe_difference(name, value, common)
                     self.remark(host, f"{what} has {difference}; the inventory has one value for all hosts")
         return agreed
 
 
-def _difference(name: str, value: str | None, common: str | None) -> str:
+def _describe_difference(name: str, value: str | None, common: str | None) -> str:
     """Return how a host's value of a setting differs from that of most hosts. None means that it is not set."""
     here = f"no {name}" if value is None else f"{name} {value}"
     elsewhere = f"no {name}" if common is None else f"{name} {common}"
     return f"{here}, the others have {elsewhere}"
 
 
-def default(place: Place) -> Any:
+def find_default(place: Place) -> Any:
     """Return the default of a key, or None if it has none or there is no such key."""
-    section = _section(place[:-1])
+    section = _find_section(place[:-1])
     return section.keys[place[-1]].default if section and place[-1] in section.keys else None
 
 
 def keys_of(place: Place) -> list[str]:
     """Return the keys of a section in the order of the documentation, or none for a mapping with free names."""
-    section = _section(place)
+    section = _find_section(place)
     return list(section.keys) if section else []
 
 
-def _section(place: Place) -> Section | None:
+def _find_section(place: Place) -> Section | None:
     section = INVENTORY
     for name in place:
         key = section.keys.get(name)
@@ -127,6 +127,6 @@ def _section(place: Place) -> Section | None:
     return section
 
 
-def plain(text: str) -> int | str:
+def to_int_if_numeric(text: str) -> int | str:
     """Return a text of digits as an integer, which needs no quotes in YAML, and any other text unchanged."""
     return int(text) if text.isdecimal() and str(int(text)) == text else text

@@ -11,13 +11,13 @@ from pathlib import Path
 
 from mesosctl.engine.run import Run
 from mesosctl.errors import RefusedError
-from mesosctl.inventory.initial import GivenHost, initial
+from mesosctl.inventory.initial import GivenHost, generate_inventory
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, DeclaredCluster
 from mesosctl.model.report import HostFailure, Report, ReportListener
-from mesosctl.takeover.survey import Survey, survey
-from mesosctl.transport.host_key_scan import State, listed, scan, store
+from mesosctl.takeover.survey import Survey, collect_surveys
+from mesosctl.transport.host_key_scan import State, list_stored_keys, scan, store
 from mesosctl.transport.ssh import SshTransport
 
 
@@ -29,14 +29,14 @@ def store_keys(cluster: DeclaredCluster, unread: Collection[str]) -> list[str]:
     """
     findings = scan(cluster, [host for host in cluster.hosts if host.name not in unread])
     store(cluster, [finding for finding in findings if finding.state is State.KNOWN and not finding.pinned])
-    others = listed(cluster, [host for host in cluster.hosts if host.name in unread])
+    others = list_stored_keys(cluster, [host for host in cluster.hosts if host.name in unread])
     unknown = [finding.host for finding in findings if finding.state is not State.KNOWN]
     return [*unknown, *(finding.host for finding in others if not finding.stored)]
 
 
-def provisional_cluster(name: str, hosts: Sequence[GivenHost], key_file: Path | None, path: Path) -> Cluster:
+def make_provisional_cluster(name: str, hosts: Sequence[GivenHost], key_file: Path | None, path: Path) -> Cluster:
     """Return a cluster of these hosts with default roles, which serves only to connect to them."""
-    loaded = read_bytes(initial(name, hosts, key_file=key_file).encode(), path, require_secrets=False)
+    loaded = read_bytes(generate_inventory(name, hosts, key_file=key_file).encode(), path, require_secrets=False)
     if loaded.cluster is None:
         raise RefusedError("; ".join(problem.message for problem in loaded.errors))
     return resolve_cluster(loaded.cluster)
@@ -51,7 +51,7 @@ def survey_hosts(cluster: Cluster, listener: ReportListener) -> tuple[Mapping[st
     run = Run(cluster, SshTransport(cluster), action="init", listener=listener)
     try:
         with run:
-            surveys = survey(run)
+            surveys = collect_surveys(run)
     except KeyboardInterrupt:
         run.report.interrupted = True
 

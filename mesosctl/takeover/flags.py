@@ -12,7 +12,7 @@ import shlex
 from collections.abc import Iterable, Mapping, Sequence
 
 from mesosctl.settings.flags import LIBPROCESS
-from mesosctl.takeover.survey import Survey, variables
+from mesosctl.takeover.survey import Survey, parse_variables
 
 FILES = {
     "mesos-master": (
@@ -48,21 +48,21 @@ SHORT = {"ip": "LIBPROCESS_IP", "port": "LIBPROCESS_PORT"}
 """Flags of Mesos that can also be set by a variable of libprocess."""
 
 
-def flags(survey: Survey, program: str) -> dict[str, str] | None:
+def find_flags(survey: Survey, program: str) -> dict[str, str] | None:
     """Return a program's flags by name, or None if the program is neither running nor configured on the host.
 
     A switch of Marathon has the value "".
     """
     process = survey.process(program)
     if process:
-        return _of_variables(process.environment, program) | _of_words(process.arguments, program)
+        return _parse_variables(process.environment, program) | _parse_arguments(process.arguments, program)
 
     configured: dict[str, str] = {}
     is_configured = False
     for path in FILES[program]:
         if path in survey.files:
             is_configured = is_configured or path.endswith("-env.sh")
-            configured |= _of_variables(_sourced(survey.files[path]), program)
+            configured |= _parse_variables(_read_shell_variables(survey.files[path]), program)
 
     for folder in FOLDERS[program]:
         for path, content in survey.files.items():
@@ -75,7 +75,7 @@ def flags(survey: Survey, program: str) -> dict[str, str] | None:
                 if item:
                     configured[kind] = ";".join(filter(None, (configured.get(kind), f"{item}:{value}")))
                 else:
-                    configured |= _of_words(
+                    configured |= _parse_arguments(
                         [f"--{name[1:]}"] if name.startswith("?") else [f"--{name}={value}"], program
                     )
 
@@ -87,7 +87,7 @@ def flags(survey: Survey, program: str) -> dict[str, str] | None:
     return configured if is_configured else None
 
 
-def _of_variables(environment: Mapping[str, str], program: str) -> dict[str, str]:
+def _parse_variables(environment: Mapping[str, str], program: str) -> dict[str, str]:
     """Return the flags that a program's environment variables set, such as `work_dir` for MESOS_WORK_DIR."""
     prefix, values = PREFIX[program], {}
     for flag, variable in SHORT.items():
@@ -103,7 +103,7 @@ def _of_variables(environment: Mapping[str, str], program: str) -> dict[str, str
     return values
 
 
-def _of_words(arguments: Sequence[str], program: str) -> dict[str, str]:
+def _parse_arguments(arguments: Sequence[str], program: str) -> dict[str, str]:
     """Return the flags on a command line.
 
     For Mesos, `--name` means true and `--no-name` false. For Marathon, the value may be in the next word.
@@ -128,7 +128,7 @@ def _of_words(arguments: Sequence[str], program: str) -> dict[str, str]:
     return values
 
 
-def _sourced(text: str) -> dict[str, str]:
+def _read_shell_variables(text: str) -> dict[str, str]:
     """Return the variables that a shell file sets, as far as that can be told without running it."""
     lines: list[str] = []
     for line in text.splitlines():
@@ -136,14 +136,14 @@ def _sourced(text: str) -> dict[str, str]:
             words = shlex.split(line, comments=True)
         except ValueError:
             continue
-        lines += _assignments(words)
+        lines += _find_assignments(words)
 
-    assigned = variables(lines)
+    assigned = parse_variables(lines)
     # Expand the references to other variables of the file.
     for name, value in assigned.items():
         assigned[name] = re.sub(r"\$\{?(\w+)\}?", lambda match: assigned.get(match[1], match[0]), value)
     return assigned
 
 
-def _assignments(words: Iterable[str]) -> list[str]:
+def _find_assignments(words: Iterable[str]) -> list[str]:
     return [word for word in words if re.match(r"[A-Za-z_]\w*=", word)]

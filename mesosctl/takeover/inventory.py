@@ -13,7 +13,7 @@ from typing import Any
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec import INVENTORY
-from mesosctl.inventory.yaml_text import comment, flow
+from mesosctl.inventory.yaml_text import format_comment, format_flow
 from mesosctl.takeover.cluster import Other
 from mesosctl.takeover.draft import Draft, Place, keys_of
 
@@ -26,18 +26,18 @@ Line = tuple[Place, str]
 """The path of the key that a line sets, and the line. The path is empty for a comment or a blank line."""
 
 
-def text(draft: Draft, others: Sequence[Other], path: Path) -> str:
+def format_draft(draft: Draft, others: Sequence[Other], path: Path) -> str:
     """Return the text of a valid inventory. `others` are the hosts that were not surveyed.
 
     The text is validated. A key that causes an error is removed from the draft, with a remark that says why, until no
     error remains. Raise MesosctlError if the error is in a key that cannot be left out.
     """
     while True:
-        lines = list(_lines(draft, others))
+        lines = list(_format_lines(draft, others))
         content = "\n".join(line for _, line in lines) + "\n"
         errors = read_bytes(content.encode(), path, require_secrets=False).errors
         if not errors:
-            return content + _remarks(draft)
+            return content + _format_remarks(draft)
 
         place = lines[errors[0].line - 1][0] if 0 < errors[0].line <= len(lines) else ()
         is_essential = len(place) < 2 or (place[0] == "hosts" and place[2:] in ((), ("address",), ("roles",)))
@@ -49,17 +49,17 @@ def text(draft: Draft, others: Sequence[Other], path: Path) -> str:
 
         expected = f", expected {errors[0].expected}" if errors[0].expected else ""
         draft.remark("", f"{'.'.join(place)} cannot be taken over from the hosts: {errors[0].message}{expected}")
-        _remove(draft, place)
+        _remove_key(draft, place)
 
 
-def _remove(draft: Draft, place: Place) -> None:
+def _remove_key(draft: Draft, place: Place) -> None:
     section: Any = draft.hosts if place[0] == "hosts" else draft.values
     for name in place[1:-1] if place[0] == "hosts" else place[:-1]:
         section = section[name]
     del section[place[-1]]
 
 
-def _lines(draft: Draft, others: Sequence[Other]) -> Iterator[Line]:
+def _format_lines(draft: Draft, others: Sequence[Other]) -> Iterator[Line]:
     """Yield the lines of the inventory, with the top-level keys in the order of the documentation."""
     yield from (((), f"# {line}") for line in HEAD.splitlines())
     values = {**draft.values, "hosts": draft.hosts}
@@ -71,36 +71,36 @@ def _lines(draft: Draft, others: Sequence[Other]) -> Iterator[Line]:
             continue
 
         yield (), ""
-        yield from (((), line) for line in comment(key.doc, ""))
+        yield from (((), line) for line in format_comment(key.doc, ""))
         if key.name != "hosts":
-            yield from _key((key.name,), value, "")
+            yield from _format_key((key.name,), value, "")
             continue
 
         yield ("hosts",), "hosts:"
         for name, keys in draft.hosts.items():
             if name in unread:
                 yield (), "  # Not read: its roles are what the other hosts say."
-            yield from _key(("hosts", name), keys, "  ")
+            yield from _format_key(("hosts", name), keys, "  ")
 
 
-def _key(place: Place, value: Any, indent: str) -> Iterator[Line]:
+def _format_key(place: Place, value: Any, indent: str) -> Iterator[Line]:
     """Yield the lines of one key. The keys of a section are in the order of the documentation."""
     if not isinstance(value, Mapping):
-        yield place, f"{indent}{flow(place[-1])}: {flow(value)}"
+        yield place, f"{indent}{format_flow(place[-1])}: {format_flow(value)}"
         return
-    yield place, f"{indent}{flow(place[-1])}:"
+    yield place, f"{indent}{format_flow(place[-1])}:"
     documented = keys_of(place)
     for name, item in sorted(
         value.items(), key=lambda entry: documented.index(entry[0]) if entry[0] in documented else len(documented)
     ):
-        yield from _key((*place, name), item, indent + "  ")
+        yield from _format_key((*place, name), item, indent + "  ")
 
 
-def _remarks(draft: Draft) -> str:
+def _format_remarks(draft: Draft) -> str:
     if not draft.remarks:
         return ""
     lines = ["", "# What the hosts have, and this inventory does not say:"]
     for remark in draft.grouped:
-        first, *rest = comment(remark, "")
+        first, *rest = format_comment(remark, "")
         lines += [f"# - {first[2:]}", *(f"#   {line[2:]}" for line in rest)]
     return "\n".join(lines) + "\n"

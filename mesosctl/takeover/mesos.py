@@ -11,10 +11,10 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from mesosctl.model import Role
-from mesosctl.settings.flag_values import catalogue
+from mesosctl.settings.flag_values import load_mesos_flags
 from mesosctl.settings.flags import OWNED_AGENT, OWNED_MASTER
 from mesosctl.settings.references import MARATHON_SECRETS, holds_secret
-from mesosctl.takeover.draft import Draft, default, plain
+from mesosctl.takeover.draft import Draft, find_default, to_int_if_numeric
 from mesosctl.takeover.survey import Survey
 
 Flags = Mapping[str, Mapping[str, str]]
@@ -39,7 +39,7 @@ class Election(NamedTuple):
     has_password: bool
 
 
-def election(url: str) -> Election | None:
+def parse_zk_url(url: str) -> Election | None:
     """Return the parts of a zk:// address, or None for any other text."""
     match = re.fullmatch(r"zk://(?:([^/@:]*)(?::([^/@]*))?@)?([^/@]+)(/.*)?", url.strip())
     if not match:
@@ -55,27 +55,27 @@ def url_of(survey: Survey, flags: Mapping[str, str]) -> str:
     return survey.files.get(value.removeprefix("file://"), "").strip() if value.startswith("file://") else value
 
 
-def masters(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
+def draft_masters(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set the keys below `mesos` that follow from the masters' flags. A quorum that is the default is left out."""
-    agreed = draft.agree(_known(by_host, "mesos-master", draft), "mesos-master")
-    _elected(agreed.pop("zk", ""), surveys, by_host, ("mesos", "zk_path"), draft)
+    agreed = draft.choose_common_settings(_select_usable_flags(by_host, "mesos-master", draft), "mesos-master")
+    _draft_zk_path(agreed.pop("zk", ""), surveys, by_host, ("mesos", "zk_path"), draft)
     quorum = agreed.pop("quorum", "")
     if quorum and quorum != str(sum(Role.MASTER in keys["roles"] for keys in draft.hosts.values()) // 2 + 1):
-        draft.set(("mesos", "quorum"), plain(quorum))
-    _set(agreed, OWNED_MASTER, ("mesos", "master", "flags"), draft)
+        draft.set(("mesos", "quorum"), to_int_if_numeric(quorum))
+    _draft_flags(agreed, OWNED_MASTER, ("mesos", "master", "flags"), draft)
 
 
-def agents(by_host: Flags, draft: Draft) -> None:
+def draft_agents(by_host: Flags, draft: Draft) -> None:
     """Set the keys below `mesos.agent`, and the attributes and resources of each agent.
 
     Attributes and resources go into `mesos.agent` if there are several agents, and all were read and have the same.
     """
     agent_count = sum(Role.AGENT in keys["roles"] for keys in draft.hosts.values())
-    usable_flags = _known(by_host, "mesos-agent", draft)
+    usable_flags = _select_usable_flags(by_host, "mesos-agent", draft)
 
     for name in ("attributes", "resources"):
         text_by_host = {host: flags.pop(name, "") for host, flags in usable_flags.items()}
-        pairs = {host: _pairs(text, name, host, draft) for host, text in text_by_host.items()}
+        pairs = {host: _parse_pairs(text, name, host, draft) for host, text in text_by_host.items()}
         covers_all_agents = 1 < len(pairs) == agent_count
         if covers_all_agents and len({tuple(values.items()) for values in pairs.values()}) == 1:
             draft.set(("mesos", "agent", name), next(iter(pairs.values())))
@@ -84,14 +84,14 @@ def agents(by_host: Flags, draft: Draft) -> None:
             if values:
                 draft.hosts[host][name] = values
 
-    agreed = draft.agree(usable_flags, "mesos-agent")
+    agreed = draft.choose_common_settings(usable_flags, "mesos-agent")
     agreed.pop("master", None)
     words = [word.strip() for word in agreed.pop("containerizers").split(",")]
     draft.set(("mesos", "agent", "containerizers"), tuple(words))
-    _set(agreed, OWNED_AGENT, ("mesos", "agent", "flags"), draft)
+    _draft_flags(agreed, OWNED_AGENT, ("mesos", "agent", "flags"), draft)
 
 
-def marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
+def draft_marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set the keys below `marathon`: its path in ZooKeeper, its port, its other flags and its home folder.
 
     Marathon's known secret flags become references to variables. Any other flag with a secret is left out, with a
@@ -101,51 +101,55 @@ def marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> No
         host: {name: value for name, value in host_flags.items() if name not in OF_HOST}
         for host, host_flags in by_host.items()
     }
-    agreed = draft.agree(flags, "Marathon")
+    agreed = draft.choose_common_settings(flags, "Marathon")
     agreed.pop("master", None)
-    _elected(agreed.pop("zk", ""), surveys, by_host, ("marathon", "zk_path"), draft)
-    draft.set(("marathon", "port"), plain(agreed.pop("http_port", "8080")))
+    _draft_zk_path(agreed.pop("zk", ""), surveys, by_host, ("marathon", "zk_path"), draft)
+    draft.set(("marathon", "port"), to_int_if_numeric(agreed.pop("http_port", "8080")))
 
     for name, value in agreed.items():
         if name in MARATHON_SECRETS:
-            value = draft.secret(f"MARATHON_{name.upper()}", f"Marathon's {name}, as on {', '.join(by_host)}")
+            value = draft.refer_to_secret(f"MARATHON_{name.upper()}", f"Marathon's {name}, as on {', '.join(by_host)}")
         elif holds_secret(name, value):
             draft.remark("", f"Marathon has a secret in its flag {name}, which the inventory cannot refer to")
             continue
-        draft.set(("marathon", "flags", name), plain(value))
+        draft.set(("marathon", "flags", name), to_int_if_numeric(value))
 
     homes = {host: surveys[host].marathon_home for host in by_host}
     for host, home in homes.items():
         if not home:
-            script = f"{default(('marathon', 'home'))}/bin/start"
+            script = f"{find_default(('marathon', 'home'))}/bin/start"
             draft.remark(host, f"make {script} a script that passes its arguments to Marathon: it is missing")
     if home := next(filter(None, homes.values()), ""):
         draft.set(("marathon", "home"), home)
 
 
-def _elected(url: str, surveys: Mapping[str, Survey], by_host: Flags, place: tuple[str, ...], draft: Draft) -> None:
+def _draft_zk_path(
+    url: str, surveys: Mapping[str, Survey], by_host: Flags, place: tuple[str, ...], draft: Draft
+) -> None:
     """Set the key at `place` to the path of a zk:// address, and `zookeeper.credentials` if the address has a user."""
     host = next(iter(by_host))
-    zk_address = election(url_of(surveys[host], {"zk": url}))
+    zk_address = parse_zk_url(url_of(surveys[host], {"zk": url}))
     if not zk_address:
         if url:
             draft.remark("", f"{'.'.join(place)}: the address of ZooKeeper cannot be read")
         return
     draft.set(place, zk_address.path)
     if zk_address.username:
-        password = draft.secret("ZK_PASSWORD", f"the password of ZooKeeper's user {zk_address.username}, as on {host}")
+        password = draft.refer_to_secret(
+            "ZK_PASSWORD", f"the password of ZooKeeper's user {zk_address.username}, as on {host}"
+        )
         draft.values.setdefault("zookeeper", {})["credentials"] = {
             "username": zk_address.username,
             "password": password,
         }
 
 
-def _known(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, str]]:
+def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, str]]:
     """Return the flags of each host that an inventory can contain, including the program's own defaults.
 
     Unknown flags and those that follow from the host are dropped. So are flags that hold a secret, with a remark.
     """
-    known_flags = catalogue(program.removeprefix("mesos-"))
+    known_flags = load_mesos_flags(program.removeprefix("mesos-"))
     chosen: dict[str, dict[str, str]] = {}
     for host, flags in by_host.items():
         chosen[host] = dict(DEFAULTS[program])
@@ -160,7 +164,7 @@ def _known(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, st
     return chosen
 
 
-def _set(agreed: Mapping[str, str], owned: Mapping[str, str], free: tuple[str, ...], draft: Draft) -> None:
+def _draft_flags(agreed: Mapping[str, str], owned: Mapping[str, str], free: tuple[str, ...], draft: Draft) -> None:
     """Set each flag in the draft, either as its own inventory key or in the mapping of flags at the path `free`.
 
     `owned` has the key for each flag that mesosctl sets itself. Such a flag is dropped unless that key is below
@@ -169,15 +173,15 @@ def _set(agreed: Mapping[str, str], owned: Mapping[str, str], free: tuple[str, .
     for name, value in agreed.items():
         place = owned.get(name, "")
         if place.startswith("mesos."):
-            draft.set(tuple(place.split(".")), plain(value))
+            draft.set(tuple(place.split(".")), to_int_if_numeric(value))
         elif not place:
-            draft.set((*free, name), plain(value))
+            draft.set((*free, name), to_int_if_numeric(value))
 
 
-def _pairs(text: str, kind: str, host: str, draft: Draft) -> dict[str, Any]:
+def _parse_pairs(text: str, kind: str, host: str, draft: Draft) -> dict[str, Any]:
     """Parse an agent's attributes or resources from `name:value;name:value`. Any other form gets a remark."""
     if text.lstrip().startswith(("[", "{", "/", "file:")):
         draft.remark(host, f"the agent's {kind} are in a file or JSON; the inventory needs them as NAME: VALUE")
         return {}
     parts = (part.partition(":") for part in text.split(";") if part.strip())
-    return {name.strip(): plain(value.strip()) for name, _, value in parts}
+    return {name.strip(): to_int_if_numeric(value.strip()) for name, _, value in parts}

@@ -34,7 +34,7 @@ class FoundSetting(NamedTuple):
     value: str
 
 
-def describe(surveys: Mapping[str, Survey], draft: Draft) -> None:
+def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set the keys below `proxy` in the draft, if any host uses a proxy."""
     by_host = {host: list(_find_settings(survey)) for host, survey in surveys.items()}
     all_settings = [setting for settings in by_host.values() for setting in settings]
@@ -138,7 +138,7 @@ def _set_login(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSettin
                     host for host, settings in by_host.items() if any(setting.value == address for setting in settings)
                 )
                 what = f"the password of {match[1]} at the proxy, as on {host}"
-                draft.values["proxy"]["password"] = draft.secret("PROXY_PASSWORD", what)
+                draft.values["proxy"]["password"] = draft.refer_to_secret("PROXY_PASSWORD", what)
             return
 
 

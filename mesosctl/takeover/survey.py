@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.tasks.mesos.master import unpacked_agents
+from mesosctl.tasks.mesos.master import unpack_agents
 from mesosctl.tasks.proxy.tools import TOOLS
 
 
@@ -84,12 +84,14 @@ class Survey:
         return all_names
 
 
-def survey(run: Run) -> dict[str, Survey]:
+def collect_surveys(run: Run) -> dict[str, Survey]:
     """Return the survey of each host of the run, by host name. A host that fails drops out of the run."""
-    return {host: read(answer) for host, answer in ask(run, "survey", lambda host: program()).items()}
+    return {
+        host: parse_survey(answer) for host, answer in ask(run, "survey", lambda host: make_survey_script()).items()
+    }
 
 
-def program(root: str = "") -> str:
+def make_survey_script(root: str = "") -> str:
     """Return the shell script that surveys a host. Tests pass a `root` folder that stands for /."""
     text = importlib.resources.files(__package__).joinpath("survey.sh").read_text()
     return f"root={shlex.quote(root)}\n{text.replace('@PROXY_FILES@', _list_proxy_files())}"
@@ -101,12 +103,12 @@ def _list_proxy_files() -> str:
     return " \\\n\t".join(" ".join(words[start : start + 5]) for start in range(0, len(words), 5))
 
 
-def read(answer: PrintedValues) -> Survey:
+def parse_survey(answer: PrintedValues) -> Survey:
     """Return the survey in the values that `survey.sh` has printed on a host."""
     configs = [text.rsplit(" ", 2) for text in answer.all("zookeeper")]
     agents: dict[str, str] = {}
     for packed in answer.all("slaves"):
-        for agent in unpacked_agents(packed):
+        for agent in unpack_agents(packed):
             # An agent's pid has the form `slave(1)@ADDRESS:PORT`.
             address = str(agent.get("pid", "")).rpartition("@")[2].rpartition(":")[0]
             agents[address.strip("[]")] = str(agent.get("hostname", ""))
@@ -114,9 +116,9 @@ def read(answer: PrintedValues) -> Survey:
     return Survey(
         hostname=answer.first("hostname"),
         addresses=tuple(answer.all("address")),
-        files={path: _decoded(content) for path, content in answer.pairs("file")},
-        processes=tuple(_process(text) for text in answer.all("process")),
-        zookeeper=next((_zoo_cfg(*words) for words in configs), None),
+        files={path: _decode_base64(content) for path, content in answer.pairs("file")},
+        processes=tuple(_parse_process(text) for text in answer.all("process")),
+        zookeeper=next((_parse_zoo_cfg_line(*words) for words in configs), None),
         prefix=answer.first("prefix"),
         marathon_home=answer.first("marathon"),
         agents=agents,
@@ -126,11 +128,11 @@ def read(answer: PrintedValues) -> Survey:
     )
 
 
-def _decoded(text: str) -> str:
+def _decode_base64(text: str) -> str:
     return base64.b64decode(text).decode(errors="replace")
 
 
-def _process(text: str) -> FoundProcess:
+def _parse_process(text: str) -> FoundProcess:
     """Parse the script's line for a process. `-` stands for an empty field, and the last two fields are base64."""
     _, program, unit, user, executable, arguments, environment = [*text.split(" "), ""][:7]
     return FoundProcess(
@@ -138,15 +140,15 @@ def _process(text: str) -> FoundProcess:
         unit=unit.strip("-"),
         user=user,
         executable=executable.strip("-"),
-        arguments=tuple(_decoded(arguments).splitlines()),
-        environment=variables(_decoded(environment).splitlines()),
+        arguments=tuple(_decode_base64(arguments).splitlines()),
+        environment=parse_variables(_decode_base64(environment).splitlines()),
     )
 
 
-def variables(lines: Iterable[str]) -> dict[str, str]:
+def parse_variables(lines: Iterable[str]) -> dict[str, str]:
     """Return the values in lines of the form `NAME=value`, by name."""
     return {name: value for name, equals, value in (line.partition("=") for line in lines) if equals}
 
 
-def _zoo_cfg(path: str, myid: str, owner: str) -> FoundZooCfg:
+def _parse_zoo_cfg_line(path: str, myid: str, owner: str) -> FoundZooCfg:
     return FoundZooCfg(path=path, myid=int(myid) if myid.isdecimal() else None, owner=owner.strip("-"))

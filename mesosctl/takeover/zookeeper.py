@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from mesosctl.facts.zookeeper import Peer, ZooKeeperFacts
 from mesosctl.settings.flags import OWNED_ZOOKEEPER
 from mesosctl.settings.references import holds_secret
-from mesosctl.takeover.draft import Draft, plain
+from mesosctl.takeover.draft import Draft, to_int_if_numeric
 from mesosctl.takeover.survey import Survey
 
 DEFAULTS = {
@@ -26,7 +26,7 @@ DEFAULTS = {
 SERVERS = re.compile(r"server\.[0-9]+|group\.[0-9]+|weight\.[0-9]+")
 
 
-def settings(survey: Survey) -> dict[str, str]:
+def parse_zoo_cfg(survey: Survey) -> dict[str, str]:
     """Return the settings in a host's zoo.cfg, which is a Java properties file. A host without a server has none."""
     if not survey.zookeeper:
         return {}
@@ -38,31 +38,31 @@ def settings(survey: Survey) -> dict[str, str]:
     return properties
 
 
-def peers(survey: Survey) -> Mapping[int, Peer]:
+def find_peers(survey: Survey) -> Mapping[int, Peer]:
     """Return the members of the ensemble that a host's zoo.cfg lists, by id."""
-    return ZooKeeperFacts(settings=settings(survey)).peers
+    return ZooKeeperFacts(settings=parse_zoo_cfg(survey)).peers
 
 
-def describe(surveys: Mapping[str, Survey], draft: Draft) -> None:
+def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set the keys below `zookeeper` in the draft. `surveys` are those of the hosts with a server, by host name."""
     if not surveys:
         return
-    by_host = {host: _shared_settings(host, survey, draft) for host, survey in surveys.items()}
-    _ports(surveys, draft)
+    by_host = {host: _select_shared_settings(host, survey, draft) for host, survey in surveys.items()}
+    _draft_peer_ports(surveys, draft)
 
-    agreed = draft.agree(by_host, "zoo.cfg")
+    agreed = draft.choose_common_settings(by_host, "zoo.cfg")
     admin_port, has_admin_server = agreed.pop("admin.serverPort", "8080"), agreed.pop("admin.enableServer", "")
     if has_admin_server == "true" and admin_port != "0":
-        draft.set(("zookeeper", "admin_port"), plain(admin_port))
+        draft.set(("zookeeper", "admin_port"), to_int_if_numeric(admin_port))
 
     for name, value in agreed.items():
-        _declare(name, value, draft)
-    _process(surveys, draft)
+        _draft_setting(name, value, draft)
+    _draft_process_settings(surveys, draft)
 
 
-def _shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str, str]:
+def _select_shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str, str]:
     """Return a server's settings with ZooKeeper's defaults, but without the ensemble's members and its own address."""
-    server_settings = {**DEFAULTS, **settings(survey)}
+    server_settings = {**DEFAULTS, **parse_zoo_cfg(survey)}
     for name in [name for name in server_settings if SERVERS.fullmatch(name)]:
         value = server_settings.pop(name)
         if not name.startswith("server.") or "observer" in value:
@@ -73,33 +73,33 @@ def _shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str, str]:
     return server_settings
 
 
-def _declare(name: str, value: str, draft: Draft) -> None:
+def _draft_setting(name: str, value: str, draft: Draft) -> None:
     """Put a setting of zoo.cfg at its key in the inventory, or add a remark that says why it has none."""
     place = OWNED_ZOOKEEPER.get(name, "")
     if name == "4lw.commands.whitelist":
         draft.set(("zookeeper", "commands"), tuple(word.strip() for word in value.split(",")))
     elif place.startswith("zookeeper."):
-        draft.set(tuple(place.split(".")), value.rstrip("/") if value.startswith("/") else plain(value))
+        draft.set(tuple(place.split(".")), value.rstrip("/") if value.startswith("/") else to_int_if_numeric(value))
     elif holds_secret(name, value):
         draft.remark("", f"zoo.cfg has a secret in {name}: write it to a file, and name that with {name}Path")
     elif place:
         draft.remark("", f"{name}={value}: the servers follow from {place}")
     else:
-        draft.set(("zookeeper", "settings", name), plain(value))
+        draft.set(("zookeeper", "settings", name), to_int_if_numeric(value))
 
 
-def _ports(surveys: Mapping[str, Survey], draft: Draft) -> None:
+def _draft_peer_ports(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set `peer_port` and `election_port` from the `server.N` lines of zoo.cfg."""
     ports = {
         host: {"peer_port": str(peer.peer_port), "election_port": str(peer.election_port)}
         for host, survey in surveys.items()
-        for peer in peers(survey).values()
+        for peer in find_peers(survey).values()
     }
-    for name, value in draft.agree(ports, "zoo.cfg").items():
+    for name, value in draft.choose_common_settings(ports, "zoo.cfg").items():
         draft.set(("zookeeper", name), int(value))
 
 
-def _process(surveys: Mapping[str, Survey], draft: Draft) -> None:
+def _draft_process_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set `user`, `log_dir` and `heap` from the servers' running processes.
 
     For a stopped server, the user is the owner of its data. A server that runs from a release tarball gets a remark.
@@ -124,5 +124,5 @@ def _process(surveys: Mapping[str, Survey], draft: Draft) -> None:
             if match := re.fullmatch(r"-Xmx([0-9]+)([mMgG])", word):
                 host_settings["heap"] = str(int(match[1]) * (1024 if match[2] in "gG" else 1))
 
-    for name, value in draft.agree(by_host, "ZooKeeper").items():
-        draft.set(("zookeeper", name), plain(value))
+    for name, value in draft.choose_common_settings(by_host, "ZooKeeper").items():
+        draft.set(("zookeeper", name), to_int_if_numeric(value))

@@ -91,7 +91,7 @@ STAGES: tuple[Stage, ...] = (
 COMPONENT_NAMES = tuple(name for stage in STAGES for name in stage.components)
 
 
-def stage(name: str) -> Stage:
+def get_stage(name: str) -> Stage:
     """Return the stage with this name, or raise KeyError."""
     for candidate in STAGES:
         if candidate.name == name:

@@ -46,7 +46,7 @@ class Entries:
     logs: tuple[str, ...] = ()
 
 
-def _nothing(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _no_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return []
 
 
@@ -92,7 +92,7 @@ class Component:
     """
     rollback_loss: Callable[[Cluster], str] = lambda cluster: ""
     """What users lose by rolling back to a release without this component, or "" if every release has it."""
-    leftovers: Callable[[Cluster, Host, Facts], list[Resource]] = _nothing
+    leftovers: Callable[[Cluster, Host, Facts], list[Resource]] = _no_leftovers
     """The files that earlier settings may have left on a host. `reset` removes them as well."""
     before_reset: Callable[[Facts], list[Resource]] = lambda facts: []
     """Resources that `reset` undoes first, while all services still run."""

@@ -13,33 +13,33 @@ from mesosctl.tasks.mesos.agent import COMPONENT as AGENT
 from mesosctl.tasks.mesos.master import COMPONENT as MASTER
 from mesosctl.tasks.monitoring.component import COMPONENT as MONITORING
 from mesosctl.tasks.names.component import COMPONENT as NAMES
-from mesosctl.tasks.ports import Port, of_role
+from mesosctl.tasks.ports import Port, list_role_ports
 from mesosctl.tasks.zookeeper.component import COMPONENT as ZOOKEEPER
 
 COMPONENTS: tuple[Component, ...] = (ZOOKEEPER, MASTER, NAMES, AGENT, MARATHON, INGRESS, MONITORING)
 
 
-def open_ports(cluster: Cluster) -> dict[str, list[Port]]:
+def find_open_ports(cluster: Cluster) -> dict[str, list[Port]]:
     """Return the ports that accept changes without a password, grouped by what anyone could do through them."""
     ports: dict[str, list[Port]] = {}
     for component in COMPONENTS:
         for host in cluster.with_role(component.role):
             if possible_action := component.open_to_all(cluster, host):
-                ports.setdefault(possible_action, []).append(of_role(cluster, component.role)[0])
+                ports.setdefault(possible_action, []).append(list_role_ports(cluster, component.role)[0])
                 break
     return ports
 
 
-def of(host: Host) -> tuple[Component, ...]:
+def list_components(host: Host) -> tuple[Component, ...]:
     """Return the components that run on a host."""
     return tuple(component for component in COMPONENTS if host.has(component.role))
 
 
-def removing_lost_roles(host: Host) -> list[str]:
+def list_removal_modules(host: Host) -> list[str]:
     """Return the names of the modules that remove the components which a host does not have.
 
     A module that also belongs to one of the host's own components is left out, because it was applied with that one.
     """
     by_role = {component.role: component.removed_by for component in COMPONENTS}
-    applied = {name for component in of(host) for name in component.removed_by}
+    applied = {name for component in list_components(host) for name in component.removed_by}
     return list(dict.fromkeys(name for role in Role for name in by_role[role] if name not in applied))

@@ -37,12 +37,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if record == facts.identity.record:
         return []
 
-    print_record = f"printf '%s\\n' {' '.join(map(sh, _lines(record)))}"
+    print_record = f"printf '%s\\n' {' '.join(map(sh, _format_lines(record)))}"
     check, apply = f'[ "$(cat {PATH})" = "$({print_record})" ]', f"{print_record} >{PATH}.new && mv {PATH}.new {PATH}"
     return [Command(name=RESOURCE, check=check, apply=apply)]
 
 
-def _lines(record: ClusterRecord) -> Iterator[str]:
+def _format_lines(record: ClusterRecord) -> Iterator[str]:
     yield f"name {record.name}"
     if record.id:
         yield f"id {record.id}"
@@ -56,7 +56,7 @@ def _lines(record: ClusterRecord) -> Iterator[str]:
         yield f"edition {record.edition}"
 
 
-def removed() -> Resource:
+def make_reset_resource() -> Resource:
     """Return the resource that `reset` reverts in order to delete the record. It is never applied."""
     return Command(name=RESOURCE, check=f"[ -e {PATH} ]", apply="false", revert=f"rm -f {PATH}")
 
@@ -88,7 +88,7 @@ def own_addresses(facts: Facts) -> set[str]:
         return set(facts.identity.record.addresses)
 
     master, agent, zookeeper = facts.mesos.master, facts.mesos.agent, facts.zookeeper
-    own_id = zookeeper.directory(zookeeper.data_dir).myid
+    own_id = zookeeper.get_directory(zookeeper.data_dir).myid
     addresses = {peer.address.strip("[]") for number, peer in zookeeper.peers.items() if str(number) == own_id}
     addresses |= {master.flags.get("hostname", "") if master else "", agent.flags.get("ip", "") if agent else ""}
     return addresses - {"", "0.0.0.0"}

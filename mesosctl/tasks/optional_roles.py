@@ -49,5 +49,5 @@ def _explain_lack_of_support(cluster: Cluster, role: Role, facts: Facts) -> str:
     # Once the DNS names run on a host, tasks may depend on them. A conflict that appears later is refused instead.
     is_new_default = names.SERVICE not in facts.enabled and cluster.names.network == Names().network
     if role is Role.NAMES and is_new_default:
-        return names.network_conflict(cluster, facts)
+        return names.describe_network_conflict(cluster, facts)
     return ""

@@ -52,11 +52,11 @@ class Port:
 
 
 @once_per_cluster
-def of_role(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
+def list_role_ports(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
     """Return the ports on which the hosts with a role listen. The first is the one for clients."""
     match role:
         case Role.ZOOKEEPER:
-            return tuple(_zookeeper(cluster))
+            return tuple(_list_zookeeper_ports(cluster))
         case Role.MASTER:
             path = ("mesos", "master", "port")
             return (
@@ -102,10 +102,10 @@ def of_role(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
             # The names service listens only on addresses of its own, which no other host can reach.
             return ()
         case Role.MONITORING:
-            return tuple(_monitoring(cluster))
+            return tuple(_list_monitoring_ports(cluster))
 
 
-def _monitoring(cluster: DeclaredCluster) -> Iterator[Port]:
+def _list_monitoring_ports(cluster: DeclaredCluster) -> Iterator[Port]:
     """Yield the port of Prometheus, and those of Alertmanager if any alerts are to be sent."""
     settings = cluster.settings(Monitoring)
     yield Port(
@@ -128,7 +128,7 @@ def _monitoring(cluster: DeclaredCluster) -> Iterator[Port]:
         )
 
 
-def _zookeeper(cluster: DeclaredCluster) -> Iterator[Port]:
+def _list_zookeeper_ports(cluster: DeclaredCluster) -> Iterator[Port]:
     def port(number: int, what: str, *key: str, callers: frozenset[Role] = frozenset()) -> Port:
         return Port(number, what, path=("zookeeper", *key), program="zookeeper", callers=callers)
 
@@ -157,20 +157,20 @@ def is_port(text: str) -> bool:
     return bool(re.fullmatch(r"[1-9][0-9]{0,4}", text)) and int(text) <= 65535
 
 
-def listening(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:
+def list_listening_ports(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:
     """Yield the ports on which a host's services will listen.
 
     These include the port of sshd, because the start scripts from the install guide use SSH between the hosts.
     """
     yield Port(host.sshd_port, "sshd", path=("ssh", "port"), program="sshd", callers=frozenset({Role.MASTER}))
     for role in filter(host.has, Role):
-        yield from of_role(cluster, role)
+        yield from list_role_ports(cluster, role)
     if cluster.with_role(Role.MONITORING):
         number, path = cluster.settings(Monitoring).node_port, ("monitoring", "node_port")
         yield Port(number, "the node exporter", path=path, program="mesos-node-exporter", callers=_MONITORING)
 
 
-def of_tasks(cluster: Cluster, host: Host) -> Iterator[Port]:
+def list_task_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
     """Yield the ranges of ports that a host's agent offers to tasks. Marathon's health checks connect to them."""
     if not host.has(Role.AGENT):
         return
@@ -181,26 +181,28 @@ def of_tasks(cluster: Cluster, host: Host) -> Iterator[Port]:
         yield Port(int(first), "the tasks", path=path, program="", callers=callers, for_users=True, last=int(last))
 
 
-def of_apps(cluster: Cluster, host: Host) -> Iterator[Port]:
+def list_service_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
     """Yield the ranges of service ports at which a host's ingress serves apps."""
     for first, last in cluster.settings(Ingress).ranges if host.has(Role.INGRESS) else ():
         yield Port(first, "the service ports", ("ingress", "service_ports"), _INGRESS, for_users=True, last=last)
 
 
-def incoming(cluster: Cluster, host: Host) -> list[Port]:
+def list_incoming_ports(cluster: Cluster, host: Host) -> list[Port]:
     """Return all ports at which a host may accept connections."""
-    return [*listening(cluster, host), *of_tasks(cluster, host), *of_apps(cluster, host)]
+    return [*list_listening_ports(cluster, host), *list_task_ports(cluster, host), *list_service_ports(cluster, host)]
 
 
-def calls(cluster: Cluster, host: Host) -> Iterator[tuple[Host, Port]]:
+def list_outgoing_connections(cluster: Cluster, host: Host) -> Iterator[tuple[Host, Port]]:
     """Yield (other host, port) for each port of another host that this host connects to."""
-    return ((other, port) for other, port in _called_by(cluster, host.roles) if other is not host)
+    return ((other, port) for other, port in _list_ports_called_by(cluster, host.roles) if other is not host)
 
 
 @once_per_cluster
-def _called_by(cluster: Cluster, roles: frozenset[Role]) -> tuple[tuple[Host, Port], ...]:
+def _list_ports_called_by(cluster: Cluster, roles: frozenset[Role]) -> tuple[tuple[Host, Port], ...]:
     """Return (host, port) for each port in the cluster that hosts with these roles connect to.
 
     The result is cached for each set of roles. For agents it is short, however many agents there are.
     """
-    return tuple((host, port) for host in cluster.hosts for port in incoming(cluster, host) if port.callers & roles)
+    return tuple(
+        (host, port) for host in cluster.hosts for port in list_incoming_ports(cluster, host) if port.callers & roles
+    )

@@ -16,7 +16,7 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, SelinuxMode
 from mesosctl.resources.types import Command, Resource, SettingLine
-from mesosctl.tasks.common.notes import note
+from mesosctl.tasks.common.notes import make_note
 from mesosctl.templates.filters import sh
 
 TITLE = "SELinux"
@@ -47,12 +47,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         desired.append(_set_running_mode(SelinuxMode.PERMISSIVE if wants_disabled else mode))
 
     if (wants_disabled or is_disabled) and _needs_kernel_argument(facts):
-        desired.append(_kernel_argument(wants_disabled=wants_disabled))
+        desired.append(_set_kernel_argument(wants_disabled=wants_disabled))
     desired.append(SettingLine(path=CONFIG, key="SELINUX", value=boot_mode.value))
 
     # The kernel turns SELinux on or off only at boot.
     if wants_disabled != is_disabled:
-        desired.append(_reboot_notice(mode, boot_mode))
+        desired.append(_make_reboot_notice(mode, boot_mode))
     return desired
 
 
@@ -103,7 +103,7 @@ def _needs_kernel_argument(facts: Facts) -> bool:
     return facts.family == "redhat" and release.isdigit() and int(release) >= KERNEL_ARGUMENT_SINCE
 
 
-def _kernel_argument(*, wants_disabled: bool) -> Command:
+def _set_kernel_argument(*, wants_disabled: bool) -> Command:
     """Return the command that adds `selinux=0` to all kernels, or removes it. It does nothing without grubby."""
     lacks_grubby = "! command -v grubby >/dev/null"
     list_arguments = "grubby --info=ALL | grep '^args='"
@@ -123,9 +123,9 @@ def _kernel_argument(*, wants_disabled: bool) -> Command:
     )
 
 
-def _reboot_notice(mode: SelinuxMode, boot_mode: SelinuxMode) -> Command:
+def _make_reboot_notice(mode: SelinuxMode, boot_mode: SelinuxMode) -> Command:
     until_reboot = SelinuxMode.PERMISSIVE if mode is SelinuxMode.DISABLED else SelinuxMode.DISABLED
     text = f"reboot required: SELinux is {until_reboot.value} until then, and {boot_mode.value} after it"
     if boot_mode is not mode:
         text += f"; relabel all files during that reboot ({LABEL_ALL}), then run this again to make it {mode.value}"
-    return note("SELinux in the running kernel", text)
+    return make_note("SELinux in the running kernel", text)

@@ -84,7 +84,7 @@ class Description:
     """What is wrong, reduced to the fact that matters most to users."""
 
     @classmethod
-    def of(cls, healthy: bool, *details: str, missing: tuple[str, ...], trouble: str = "") -> Description:
+    def from_health(cls, healthy: bool, *details: str, missing: tuple[str, ...], trouble: str = "") -> Description:
         """Return the description of a service that works: "healthy" with all its members, or else "degraded"."""
         verdict, level = ("healthy", "good") if healthy else ("degraded", "warning")
         return cls(verdict, details, level, missing, trouble)
@@ -162,7 +162,7 @@ class Probe:
     """Converts a `Health` to JSON."""
 
 
-def asked(cluster: Cluster, role: Role, hosts: Sequence[HostStatus]) -> dict[str, HostStatus]:
+def select_role_statuses(cluster: Cluster, role: Role, hosts: Sequence[HostStatus]) -> dict[str, HostStatus]:
     """Return the statuses of all hosts with a role, by name. Return nothing if any of them is missing from `hosts`."""
     statuses = {status.host: status for status in hosts}
     names = [host.name for host in cluster.with_role(role)]
@@ -180,7 +180,7 @@ class Members:
     """Hosts that know no leader, or did not respond."""
 
 
-def members(role: Role, hosts: Mapping[str, HostStatus]) -> Members:
+def classify_members(role: Role, hosts: Mapping[str, HostStatus]) -> Members:
     """Sort the hosts of a service into leaders, followers and missing ones, by their own reports."""
     standings = {name: host.standings.get(role) for name, host in hosts.items()}
     states = {name: standing.state if standing else RoleState.NONE for name, standing in standings.items()}
@@ -191,7 +191,7 @@ def members(role: Role, hosts: Mapping[str, HostStatus]) -> Members:
     )
 
 
-def leaderless(missing: tuple[str, ...], unasked: frozenset[str]) -> Description:
+def describe_leaderless(missing: tuple[str, ...], unasked: frozenset[str]) -> Description:
     """Describe a service without a known leader.
 
     If one of the `missing` members did not respond (`unasked`), it may be the leader, so the verdict is "unknown".
@@ -201,7 +201,7 @@ def leaderless(missing: tuple[str, ...], unasked: frozenset[str]) -> Description
     return Description("unknown", level="warning", missing=missing)
 
 
-def following(followers: int, others: int, word: str) -> str:
+def describe_followers(followers: int, others: int, word: str) -> str:
     """Return how many of a leader's peers work, such as `2 followers` or `1 of 2 followers`.
 
     `others` is the number of peers, and `word` is what they are called. Without any, return `no redundancy`.

@@ -31,23 +31,23 @@ def render(path: str, record: NamedTuple | None = None, /, **values: Hashable) -
     are cached, so pass tuples instead of lists and dicts. Raises Unquotable if a value does not fit the file's format.
     """
     fields = record._asdict() if record else {}
-    return _template(path.removeprefix("/")).render(**fields, **values)
+    return _load_template(path.removeprefix("/")).render(**fields, **values)
 
 
 @functools.cache
-def _template(name: str) -> Template:
-    return _environment().get_template(f"{name}.j2")
+def _load_template(name: str) -> Template:
+    return _get_environment().get_template(f"{name}.j2")
 
 
 @functools.cache
-def _environment() -> Environment:
+def _get_environment() -> Environment:
     from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
     environment = Environment(
         loader=FileSystemLoader(FOLDER),
         auto_reload=False,
         undefined=StrictUndefined,
-        finalize=_only_quoted,
+        finalize=_require_quoted,
         trim_blocks=True,
         lstrip_blocks=True,
         keep_trailing_newline=True,
@@ -56,7 +56,7 @@ def _environment() -> Environment:
     return environment
 
 
-def _only_quoted(value: Any) -> Any:
+def _require_quoted(value: Any) -> Any:
     """Pass on a value that a template is about to print, or raise TypeError unless it is quoted or an integer."""
     if isinstance(value, Quoted) or type(value) is int:
         return value

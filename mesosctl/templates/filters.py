@@ -37,7 +37,7 @@ _CONTROL = re.compile(r"[\x00-\x1f\x7f]")
 _PLAIN = re.compile(r"[A-Za-z0-9_.,:/@%+=*-]*")
 
 
-def _printable(value: str) -> str:
+def _refuse_control_characters(value: str) -> str:
     if _CONTROL.search(value):
         raise Unquotable(value, "it has a line break or another control character")
     return value
@@ -54,33 +54,33 @@ def line(value: str) -> Quoted:
     """Accept a value that extends unquoted to the end of the line, as in wgetrc, dnf.conf and known_hosts."""
     if value != value.strip():
         raise Unquotable(value, "leading or trailing whitespace would be lost")
-    return Quoted(_printable(value))
+    return Quoted(_refuse_control_characters(value))
 
 
 def sh(value: str) -> Quoted:
     """Quote a value as one word of a POSIX shell."""
-    return Quoted(shlex.quote(_printable(value)))
+    return Quoted(shlex.quote(_refuse_control_characters(value)))
 
 
 def systemd(value: str) -> Quoted:
     """Quote a value as one word of a systemd unit file. `%` is doubled, because it would begin a specifier."""
-    return Quoted('"' + re.sub(r'(["\\])', r"\\\1", _printable(value)).replace("%", "%%") + '"')
+    return Quoted('"' + re.sub(r'(["\\])', r"\\\1", _refuse_control_characters(value)).replace("%", "%%") + '"')
 
 
 def environment_file(value: str) -> Quoted:
     """Quote a value so that systemd's `EnvironmentFile=` and a shell read it in the same way."""
-    return Quoted('"' + re.sub(r'(["\\$`])', r"\\\1", _printable(value)) + '"')
+    return Quoted('"' + re.sub(r'(["\\$`])', r"\\\1", _refuse_control_characters(value)) + '"')
 
 
 def xml(value: str) -> Quoted:
     """Escape a value for XML text or for an attribute."""
     escapes = {"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&apos;"}
-    return Quoted("".join(escapes.get(character, character) for character in _printable(value)))
+    return Quoted("".join(escapes.get(character, character) for character in _refuse_control_characters(value)))
 
 
 def properties(value: str) -> Quoted:
     """Escape a value for a Java properties file, which is read as ISO 8859-1."""
-    text = _printable(value).replace("\\", "\\\\")
+    text = _refuse_control_characters(value).replace("\\", "\\\\")
     text = re.sub(r"^ ", r"\\ ", text)
     utf16 = text.encode("utf-16-be", "surrogatepass")
     units = (int.from_bytes(utf16[offset : offset + 2], "big") for offset in range(0, len(utf16), 2))
@@ -91,29 +91,29 @@ def apt(value: str) -> Quoted:
     """Quote a value for apt.conf. That format has no escapes, so a double quote is refused."""
     if '"' in value:
         raise Unquotable(value, "apt.conf cannot contain a double quote")
-    return Quoted(f'"{_printable(value)}"')
+    return Quoted(f'"{_refuse_control_characters(value)}"')
 
 
 def gitconfig(value: str) -> Quoted:
     """Quote a value for a git configuration file."""
-    return Quoted('"' + re.sub(r'(["\\])', r"\\\1", _printable(value)) + '"')
+    return Quoted('"' + re.sub(r'(["\\])', r"\\\1", _refuse_control_characters(value)) + '"')
 
 
 def wget2(value: str) -> Quoted:
     """Quote a value for a wget2rc."""
-    return Quoted('"' + re.sub(r'(["\\])', r"\\\1", _printable(value)) + '"')
+    return Quoted('"' + re.sub(r'(["\\])', r"\\\1", _refuse_control_characters(value)) + '"')
 
 
 def yaml(value: str) -> Quoted:
     """Quote a value for YAML. A JSON string is also a valid double-quoted YAML scalar."""
     import json
 
-    return Quoted(json.dumps(_printable(value)))
+    return Quoted(json.dumps(_refuse_control_characters(value)))
 
 
 def percent(value: str) -> Quoted:
     """Percent-encode the user name or password of a URL (RFC 3986). Only unreserved characters stay as they are."""
-    return Quoted(quote(_printable(value), safe=""))
+    return Quoted(quote(_refuse_control_characters(value), safe=""))
 
 
 FILTERS: dict[str, Callable[[str], Quoted]] = {

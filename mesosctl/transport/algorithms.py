@@ -64,11 +64,11 @@ class NegotiatingTransport(Transport):
         try:
             super()._parse_kex_init(message)  # type: ignore[misc]
         except IncompatiblePeer:
-            if mismatches := self._mismatches(Message(message.asbytes())):
+            if mismatches := self._find_mismatches(Message(message.asbytes())):
                 raise NoCommonAlgorithm(mismatches) from None
             raise
 
-    def _mismatches(self, offer: Message) -> list[Mismatch]:
+    def _find_mismatches(self, offer: Message) -> list[Mismatch]:
         """Return every kind of algorithm in which the server's offer has nothing in common with ours.
 
         `offer` is the server's SSH_MSG_KEXINIT (RFC 4253, 7.1). Paramiko's own check stops at the first mismatch.

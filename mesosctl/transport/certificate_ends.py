@@ -16,13 +16,13 @@ _seen: dict[str, tuple[Expiry, ...]] = {}
 _lock = threading.Lock()
 
 
-def note(host: str, expiries: Iterable[Expiry]) -> None:
+def record_expiries(host: str, expiries: Iterable[Expiry]) -> None:
     """Replace the recorded expiry times of a host. `host` is its name or its address."""
     with _lock:
         _seen[host] = tuple(expiries)
 
 
-def seen() -> dict[str, tuple[Expiry, ...]]:
+def get_recorded_expiries() -> dict[str, tuple[Expiry, ...]]:
     """Return a copy of all recorded expiry times, by host."""
     with _lock:
         return dict(_seen)

@@ -71,34 +71,38 @@ class Endpoints:
         self._configurations: dict[Path | None, SshConfiguration | None] = {}
         self._lock = threading.Lock()
 
-    def of(self, host: Host) -> SshEndpoint:
+    def resolve(self, host: Host) -> SshEndpoint:
         """Return the endpoint of a host, with its bastions. Raises MesosctlError if ssh_config cannot be read."""
-        address, ssh = destination(host)
-        configured = self._settings(address, ssh, host.name)
-        return self._endpoint(
+        address, ssh = get_ssh_destination(host)
+        configured = self._look_up_settings(address, ssh, host.name)
+        return self._build_endpoint(
             host.name,
             ssh,
             configured,
             name=host.name,
             host_keys=host.host_keys,
-            jump=self._chain(host, host.ssh.jump or configured.proxy_jump),
+            jump=self._resolve_bastion_chain(host, host.ssh.jump or configured.proxy_jump),
             direct=host.ssh.jump is not None,
         )
 
-    def _chain(self, host: Host, jump: str | None, visited: frozenset[str] = frozenset()) -> SshEndpoint | None:
+    def _resolve_bastion_chain(
+        self, host: Host, jump: str | None, visited: frozenset[str] = frozenset()
+    ) -> SshEndpoint | None:
         """Resolve a comma-separated list of bastions, and return the last one, or None if the list is empty.
 
         The `jump` of each bastion is the one before it. `visited` has the addresses of the bastions that come later on
         the way to the host, so that none is used twice.
         """
         names = [name for part in (jump or "").split(",") if (name := part.strip()) and name.lower() != "none"]
-        visited |= {_address(name) for name in names}
+        visited |= {_parse_bastion_address(name) for name in names}
         bastion: SshEndpoint | None = None
         for name in names:
-            bastion = self._bastion(host, name, bastion, visited)
+            bastion = self._resolve_bastion(host, name, bastion, visited)
         return bastion
 
-    def _bastion(self, host: Host, name: str, previous: SshEndpoint | None, visited: frozenset[str]) -> SshEndpoint:
+    def _resolve_bastion(
+        self, host: Host, name: str, previous: SshEndpoint | None, visited: frozenset[str]
+    ) -> SshEndpoint:
         """Return the endpoint of the bastion `name`, written as `[user@]host[:port]`, on the way to `host`.
 
         A bastion that is itself in the inventory uses its own settings. Any other bastion uses the host's user and key,
@@ -107,22 +111,24 @@ class Endpoints:
         user, _, location = name.removeprefix("ssh://").rpartition("@")
         address, port = _split_port(location)
 
-        hosts_by_location = _places(self._cluster)
+        hosts_by_location = _index_hosts_by_location(self._cluster)
         inventory_host = hosts_by_location.get(address) or hosts_by_location.get((address, port or 22))
         base = replace(host.ssh, port=22, jump=None, password=None)
         if inventory_host:
             port = None if inventory_host.ssh.address and port == inventory_host.ssh.port else port
-            address, base = destination(inventory_host)
+            address, base = get_ssh_destination(inventory_host)
         ssh = replace(base, user=user or base.user, port=port or base.port)
 
-        configured = self._settings(address, ssh, host.name)
+        configured = self._look_up_settings(address, ssh, host.name)
         if previous is None and base.jump is None and configured.proxy_jump:
             # The first bastion of a chain may have bastions of its own. Skip those that are in the chain already: a
             # ProxyJump under `Host *` also applies to the bastions themselves, and would make a loop.
-            unvisited_hops = [hop for hop in configured.proxy_jump.split(",") if _address(hop.strip()) not in visited]
-            previous = self._chain(host, ",".join(unvisited_hops), visited)
+            unvisited_hops = [
+                hop for hop in configured.proxy_jump.split(",") if _parse_bastion_address(hop.strip()) not in visited
+            ]
+            previous = self._resolve_bastion_chain(host, ",".join(unvisited_hops), visited)
 
-        return self._endpoint(
+        return self._build_endpoint(
             host.name,
             ssh,
             configured,
@@ -133,7 +139,7 @@ class Endpoints:
             bastion=True,
         )
 
-    def _endpoint(
+    def _build_endpoint(
         self,
         host: str,
         ssh: Ssh,
@@ -173,10 +179,10 @@ class Endpoints:
             known_hosts=configured.known_hosts_files,
         )
 
-    def _settings(self, address: str, ssh: Ssh, host: str) -> Settings:
+    def _look_up_settings(self, address: str, ssh: Ssh, host: str) -> Settings:
         """Return what the OpenSSH configuration says about the server at `address`. Raises MesosctlError."""
         default = Ssh()
-        configuration = self._configuration(ssh.config)
+        configuration = self._load_configuration(ssh.config)
         if configuration is None:
             return Settings(hostname=address)
 
@@ -184,12 +190,12 @@ class Endpoints:
         # If the inventory sets no user, let the configuration choose one. If it does not, but has `Match user` blocks,
         # it must be evaluated again with our default user.
         if ssh.user == default.user:
-            configured = configuration.settings(address, port=port, host=host)
+            configured = configuration.find_settings(address, port=port, host=host)
             if configured.user or not configuration.by_user:
                 return configured
-        return configuration.settings(address, user=ssh.user, port=port, host=host)
+        return configuration.find_settings(address, user=ssh.user, port=port, host=host)
 
-    def _configuration(self, path: Path | None) -> SshConfiguration | None:
+    def _load_configuration(self, path: Path | None) -> SshConfiguration | None:
         """Return the parsed OpenSSH configuration at `path`, from the cache if it has been read before.
 
         A `path` of None means ~/.ssh/config. If that file does not exist, the result is None.
@@ -202,37 +208,37 @@ class Endpoints:
             return self._configurations[path]
 
 
-def destination(host: Host) -> tuple[str, Ssh]:
+def get_ssh_destination(host: Host) -> tuple[str, Ssh]:
     """Return the name or address that one would pass to `ssh` for this host, and the host's SSH settings."""
     address, port = _split_port(host.ssh.address or host.entry)
     return address, replace(host.ssh, port=port) if port else host.ssh
 
 
-def member(cluster: DeclaredCluster, host: str) -> Host | None:
+def find_cluster_host(cluster: DeclaredCluster, host: str) -> Host | None:
     """Return the cluster's host with this name or address, or None. Case is ignored, because URLs use lower case."""
-    return _members(cluster).get(host.lower())
+    return _index_hosts_by_name(cluster).get(host.lower())
 
 
 @once_per_cluster
-def _members(cluster: DeclaredCluster) -> dict[str, Host]:
+def _index_hosts_by_name(cluster: DeclaredCluster) -> dict[str, Host]:
     """Return the hosts by their lower-case names and aliases. A name wins over another host's alias."""
     by_alias = {alias.lower(): host for host in reversed(cluster.hosts) for alias in host.aliases}
     return by_alias | {host.name.lower(): host for host in cluster.hosts}
 
 
 @once_per_cluster
-def _places(cluster: DeclaredCluster) -> dict[str | tuple[str, int], Host]:
+def _index_hosts_by_location(cluster: DeclaredCluster) -> dict[str | tuple[str, int], Host]:
     """Return the hosts by name, and by pairs of address and SSH port. If several hosts share a key, the first wins."""
     places: dict[str | tuple[str, int], Host] = {}
     for host in cluster.hosts:
         places.setdefault(host.name, host)
         places.setdefault((host.entry, host.ssh.port), host)
-        address, ssh = destination(host)
+        address, ssh = get_ssh_destination(host)
         places.setdefault((address, ssh.port), host)
     return places
 
 
-def _address(bastion: str) -> str:
+def _parse_bastion_address(bastion: str) -> str:
     """Return the host part of `[user@]host[:port]`."""
     return _split_port(bastion.removeprefix("ssh://").rpartition("@")[2])[0]
 

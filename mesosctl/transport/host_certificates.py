@@ -16,7 +16,7 @@ from paramiko import Message
 from mesosctl.model.known_hosts import matches
 
 
-def flaw(blob: bytes, name: str, authorities: Collection[bytes], revoked: Collection[bytes]) -> str:
+def find_certificate_flaw(blob: bytes, name: str, authorities: Collection[bytes], revoked: Collection[bytes]) -> str:
     """Return why the certificate `blob` is not valid for the server `name`, or "" if it is valid.
 
     The reason completes the sentence "its certificate …". `authorities` are the public keys of the trusted CAs, and

@@ -15,12 +15,12 @@ from enum import StrEnum
 
 from mesosctl.model import DeclaredCluster, Host
 from mesosctl.model.known_hosts import KnownHosts, known_name
-from mesosctl.model.private_files import state_folder, write_private
+from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
-from mesosctl.transport.endpoint import Endpoints, SshEndpoint, destination
-from mesosctl.transport.host_keys import INVENTORY, HostKey, Stored, TrustedKeys, judge
+from mesosctl.transport.endpoint import Endpoints, SshEndpoint, get_ssh_destination
+from mesosctl.transport.host_keys import INVENTORY, HostKey, StoredKeys, TrustedKeys, verify_host_key
 from mesosctl.transport.ssh import SshTransport
 
 
@@ -67,7 +67,7 @@ def scan(cluster: DeclaredCluster, hosts: Sequence[Host], *, parallel: int = 32)
     scanner = _Scanner(cluster)
     with ThreadPoolExecutor(parallel) as pool:
         try:
-            failed = list(pool.map(scanner.ask, hosts))
+            failed = list(pool.map(scanner.scan_host, hosts))
         except BaseException:
             # Leaving the pool would otherwise wait for all hosts, even after Ctrl-C.
             scanner.transport.interrupt()
@@ -79,18 +79,18 @@ def scan(cluster: DeclaredCluster, hosts: Sequence[Host], *, parallel: int = 32)
     return sorted(scans, key=lambda finding: order.get(finding.host, -1))
 
 
-def listed(cluster: DeclaredCluster, hosts: Sequence[Host]) -> list[HostKeyScan]:
+def list_stored_keys(cluster: DeclaredCluster, hosts: Sequence[Host]) -> list[HostKeyScan]:
     """Return the stored keys of the hosts and their bastions. Nothing is contacted, so each state is KNOWN or
     UNKNOWN.
     """
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
     by_address: dict[tuple[str, int], HostKeyScan] = {}
     for host in hosts:
-        endpoint: SshEndpoint | None = endpoints.of(host)
+        endpoint: SshEndpoint | None = endpoints.resolve(host)
         while endpoint is not None:
-            stored = trusted.stored(endpoint)
+            stored = trusted.look_up(endpoint)
             state = State.KNOWN if stored.keys or stored.authorities else State.UNKNOWN
-            by_address.setdefault((endpoint.address, endpoint.port), _finding(endpoint, host, state, stored))
+            by_address.setdefault((endpoint.address, endpoint.port), _make_finding(endpoint, host, state, stored))
             endpoint = endpoint.jump
     return list(by_address.values())
 
@@ -103,15 +103,17 @@ class _Scanner:
         self.found: dict[tuple[str, int], HostKeyScan] = {}
         self._lock = threading.Lock()
 
-    def ask(self, host: Host) -> HostKeyScan | None:
+    def scan_host(self, host: Host) -> HostKeyScan | None:
         """Connect to a host through its bastions, and record the key of each server on the way.
 
         Returns an UNREACHABLE finding if the host presented no key, and otherwise None.
         """
         try:
-            self.transport.show_key(host, lambda endpoint, stored, key: self._met(host, endpoint, stored, key))
+            self.transport.fetch_host_key(
+                host, lambda endpoint, stored, key: self._on_key_presented(host, endpoint, stored, key)
+            )
         except TransportError as error:
-            address, ssh = destination(host)
+            address, ssh = get_ssh_destination(host)
             return HostKeyScan(
                 host=host.name,
                 address=address,
@@ -122,25 +124,25 @@ class _Scanner:
             )
         return None
 
-    def _met(self, host: Host, endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
+    def _on_key_presented(self, host: Host, endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> None:
         """Compare a server's key with the stored keys and record the result. Abort if a bastion's key has changed."""
         state = State.KNOWN
         try:
-            judge(endpoint, stored, key)
+            verify_host_key(endpoint, stored, key)
         except TransportError as error:
             state = State.CHANGED if error.cause == "host-key-changed" else State.UNKNOWN
             if state is State.CHANGED and endpoint.bastion:
-                self._note(_finding(endpoint, host, state, stored, key))
+                self._record_finding(_make_finding(endpoint, host, state, stored, key))
                 raise
-        self._note(_finding(endpoint, host, state, stored, key))
+        self._record_finding(_make_finding(endpoint, host, state, stored, key))
 
-    def _note(self, finding: HostKeyScan) -> None:
+    def _record_finding(self, finding: HostKeyScan) -> None:
         with self._lock:
             self.found[finding.address, finding.port] = finding
 
 
-def _finding(
-    endpoint: SshEndpoint, host: Host, state: State, stored: Stored, key: HostKey | None = None
+def _make_finding(
+    endpoint: SshEndpoint, host: Host, state: State, stored: StoredKeys, key: HostKey | None = None
 ) -> HostKeyScan:
     names = [(endpoint.address, endpoint.port)]
     # Also use the inventory's own address, because ssh_config may have translated it into another one.
@@ -157,10 +159,10 @@ def _finding(
     )
 
 
-def verifiable(cluster: DeclaredCluster, hosts: Iterable[Host]) -> list[Host]:
+def select_verifiable_hosts(cluster: DeclaredCluster, hosts: Iterable[Host]) -> list[Host]:
     """Return the hosts for which this machine has a stored key or a CA. No host is contacted."""
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
-    return [host for host in hosts if (stored := trusted.stored(endpoints.of(host))).keys or stored.authorities]
+    return [host for host in hosts if (stored := trusted.look_up(endpoints.resolve(host))).keys or stored.authorities]
 
 
 def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
@@ -170,9 +172,9 @@ def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
     written.
     """
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         known = KnownHosts(state.known_hosts)
-        new_findings = [finding for finding in findings if finding.key and not _holds(known, finding)]
+        new_findings = [finding for finding in findings if finding.key and not _is_already_stored(known, finding)]
         replaced_names = {known_name(*name): name for finding in new_findings for name in finding.names}
         outdated_line_numbers = {
             entry.line for name in replaced_names.values() for entry in known.entries(*name) if not entry.revoked
@@ -180,7 +182,7 @@ def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
 
         lines = state.known_hosts.read_text(encoding="utf-8").splitlines() if state.known_hosts.exists() else []
         kept_lines = [
-            _without(line, replaced_names) if number in outdated_line_numbers else line
+            _remove_names_from_line(line, replaced_names) if number in outdated_line_numbers else line
             for number, line in enumerate(lines, 1)
         ]
 
@@ -192,22 +194,22 @@ def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
         write_private(state.known_hosts, "".join(f"{line}\n" for line in [*kept_lines, *added_lines] if line))
 
 
-def not_stored(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> list[HostKeyScan]:
+def select_unstored(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> list[HostKeyScan]:
     """Return the findings whose keys `store` would write."""
     try:
         known = KnownHosts(ClusterState(cluster.state_dir).known_hosts)
     except OSError:
         return list(findings)  # `store` reports the error
-    return [finding for finding in findings if finding.key and not _holds(known, finding)]
+    return [finding for finding in findings if finding.key and not _is_already_stored(known, finding)]
 
 
-def _holds(known: KnownHosts, finding: HostKeyScan) -> bool:
+def _is_already_stored(known: KnownHosts, finding: HostKeyScan) -> bool:
     """Return whether the server's key is known, and the file has it under all of the server's names."""
     key = finding.key.text if finding.key else ""
     return finding.state is State.KNOWN and all(key in known.lookup([name], port) for name, port in finding.names)
 
 
-def _without(line: str, removed_names: Container[str]) -> str:
+def _remove_names_from_line(line: str, removed_names: Container[str]) -> str:
     """Return a known_hosts line without the `removed_names` and without hashed names, or "" if no name is left."""
     names, _, key = line.partition(" ")
     remaining_names = [

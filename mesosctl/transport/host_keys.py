@@ -75,7 +75,7 @@ CORRECT_PINNED_KEY = (
 
 
 @frozen()
-class Stored:
+class StoredKeys:
     """The stored host keys of one server."""
 
     keys: Sequence[HostKey]
@@ -88,18 +88,18 @@ class TrustedKeys:
     """Looks up stored host keys during one run. It reads each file only once, and all threads may share it."""
 
     def __init__(self, cluster_file: Path) -> None:
-        self._read = functools.cache(_read)
+        self._read = functools.cache(_read_known_hosts)
         self._cluster = self._read(cluster_file)
         self._defaults = (Path("~/.ssh/known_hosts").expanduser(), SYSTEM)
 
-    def stored(self, endpoint: SshEndpoint) -> Stored:
+    def look_up(self, endpoint: SshEndpoint) -> StoredKeys:
         """Return the trusted and the revoked keys of a server, found by its address and port or by its HostKeyAlias.
 
         The trusted keys come from the first source that knows the server, and the revoked keys from all sources. If no
         source has a trusted key, the result has the CAs for the server instead.
         """
         place = (endpoint.address, endpoint.port)
-        keys, revoked = _keys(self._cluster, *place)
+        keys, revoked = _find_keys(self._cluster, *place)
         pinned = [key for text in endpoint.host_keys if (key := parse_key(text, INVENTORY)) is not None]
         # The inventory loader also puts the keys that `hosts trust` has stored into `host_keys`. For those, use the
         # entry from the file, so that messages point to the file and not to the inventory.
@@ -110,24 +110,26 @@ class TrustedKeys:
         places = [(endpoint.host_key_alias, Ssh().port), place] if endpoint.host_key_alias else [place]
         for name, port in places:
             for known_hosts in known_hosts_files:
-                trusted, refused = _keys(known_hosts, name, port)
+                trusted, refused = _find_keys(known_hosts, name, port)
                 keys = keys or trusted
                 revoked += refused
         if keys:
-            return Stored(keys, revoked)
+            return StoredKeys(keys, revoked)
 
         readable_files = [known_hosts for known_hosts in (self._cluster, *known_hosts_files) if known_hosts]
         authorities = [
-            key for known_hosts in readable_files for key in _parsed(known_hosts, known_hosts.authorities(*places[0]))
+            key
+            for known_hosts in readable_files
+            for key in _parse_entries(known_hosts, known_hosts.authorities(*places[0]))
         ]
         # A CA's key may be revoked under a name without the port, so consider every revoked key in the files.
         if authorities:
             for known_hosts in readable_files:
                 revoked += [key for text in known_hosts.revoked if (key := parse_key(text, str(known_hosts.path)))]
-        return Stored(keys, revoked, authorities)
+        return StoredKeys(keys, revoked, authorities)
 
 
-def _read(path: Path) -> KnownHosts | None:
+def _read_known_hosts(path: Path) -> KnownHosts | None:
     """Parse a known_hosts file. Return None if it cannot be read, in which case it verifies no key."""
     try:
         return KnownHosts(path)
@@ -135,20 +137,20 @@ def _read(path: Path) -> KnownHosts | None:
         return None  # an unreadable file verifies no key
 
 
-def _keys(table: KnownHosts | None, name: str, port: int) -> tuple[list[HostKey], list[HostKey]]:
+def _find_keys(table: KnownHosts | None, name: str, port: int) -> tuple[list[HostKey], list[HostKey]]:
     """Return the trusted and the revoked keys of a server in a known_hosts file."""
     if table is None:
         return [], []
     entries = table.entries(name, port)
     trusted, revoked = ([entry for entry in entries if entry.revoked is marked] for marked in (False, True))
-    return _parsed(table, trusted), _parsed(table, revoked)
+    return _parse_entries(table, trusted), _parse_entries(table, revoked)
 
 
-def _parsed(table: KnownHosts, entries: Sequence[HostKeyEntry]) -> list[HostKey]:
+def _parse_entries(table: KnownHosts, entries: Sequence[HostKeyEntry]) -> list[HostKey]:
     return [key for entry in entries if (key := parse_key(entry.key, f"{table.path} line {entry.line}"))]
 
 
-def judge(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
+def verify_host_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> None:
     """Check that the key a server presents is a stored one, or is certified by a trusted CA.
 
     Raises TransportError otherwise. Its cause is `host-key-changed` if the key is revoked or another key is stored, and
@@ -173,12 +175,12 @@ def judge(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
             f"the host key of {where} has CHANGED: it presents {key.type} {key.fingerprint}, "
             f"but {known.source} has {known.type} {known.fingerprint}",
             host=endpoint.host,
-            fix=CORRECT_PINNED_KEY if known.source == INVENTORY else changed_host_keys.advice(endpoint.name),
+            fix=CORRECT_PINNED_KEY if known.source == INVENTORY else changed_host_keys.make_advice(endpoint.name),
         )
 
     uncertified = ""
     if stored.authorities:
-        if not (flaw := _certificate_flaw(endpoint, stored, key)):
+        if not (flaw := _explain_missing_certification(endpoint, stored, key)):
             return
         uncertified = f"; {stored.authorities[0].source} names an authority for it, but {flaw}"
     raise TransportError(
@@ -189,12 +191,12 @@ def judge(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
     )
 
 
-def _certificate_flaw(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> str:
+def _explain_missing_certification(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> str:
     """Return why no trusted CA certifies the server's key, or "" if one does."""
-    from mesosctl.transport.host_certificates import flaw
+    from mesosctl.transport.host_certificates import find_certificate_flaw
 
     if not key.certificate:
         return "it presents no certificate"
     authorities, revoked = ({entry.blob for entry in keys} for keys in (stored.authorities, stored.revoked))
-    reason = flaw(key.certificate, endpoint.host_key_alias or endpoint.address, authorities, revoked)
+    reason = find_certificate_flaw(key.certificate, endpoint.host_key_alias or endpoint.address, authorities, revoked)
     return reason and f"its certificate {reason}"

@@ -25,7 +25,7 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.shared import client_tls
 from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, NOTICE, Expiry
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 from mesosctl.transport import TransportError, certificate_ends, server_time
 
 _FIREWALL = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
@@ -112,7 +112,7 @@ class HttpServer:
         self._host, self._port, self._prefix = parts.hostname, port or PORTS[parts.scheme], parts.path
         self.has_login = login is not None
         self._authorization = {"Authorization": login.header} if login else {}
-        self._tls = _context(ca_file, authorities) if parts.scheme == "https" else None
+        self._tls = _create_tls_context(ca_file, authorities) if parts.scheme == "https" else None
         self._has_own_authorities = bool(ca_file or authorities)
         self._dial = dial or dial_directly
         self._advice = advice or {}
@@ -122,7 +122,7 @@ class HttpServer:
     @property
     def name(self) -> str:
         """The server's `host:port`, for messages."""
-        return f"{bracketed(self._host)}:{self._port}"
+        return f"{bracket_ipv6(self._host)}:{self._port}"
 
     def duplicate(self) -> HttpServer:
         """Return a client for the same server with its own connection, for use in another thread."""
@@ -162,15 +162,15 @@ class HttpServer:
         is_reusing_connection = self._connection is not None
         try:
             try:
-                return self._ask(method, target, data, headers)
+                return self._exchange(method, target, data, headers)
             except (http.client.HTTPException, ConnectionError):
                 self.close()
                 if not is_reusing_connection:
                     raise
-                return self._ask(method, target, data, headers)
+                return self._exchange(method, target, data, headers)
         except (OSError, http.client.HTTPException) as error:
             self.close()
-            raise self._failure(error) from None
+            raise self._make_transport_error(error) from None
         except BaseException:
             self.close()
             raise
@@ -201,7 +201,7 @@ class HttpServer:
             return self._connection.getresponse()
         except (OSError, http.client.HTTPException) as error:
             self.close()
-            raise self._failure(error) from None
+            raise self._make_transport_error(error) from None
 
     def abort(self) -> None:
         """Shut down the connection of a `stream`, even while another thread is reading from it."""
@@ -216,7 +216,7 @@ class HttpServer:
             self._connection.close()
             self._connection = None
 
-    def _ask(self, method: str, target: str, data: bytes | None, headers: Mapping[str, str]) -> HttpAnswer:
+    def _exchange(self, method: str, target: str, data: bytes | None, headers: Mapping[str, str]) -> HttpAnswer:
         """Send one request on the open connection, or on a new one if there is none, and read the whole response."""
         if self._connection is None:
             connection = http.client.HTTPConnection(self._host, self._port)
@@ -225,7 +225,7 @@ class HttpServer:
 
         self._connection.request(method, target, data, {**self._authorization, **headers})
         answer = self._connection.getresponse()
-        server_time.note(self._host, answer.getheader("Date"))
+        server_time.record_date_header(self._host, answer.getheader("Date"))
         body = answer.read()
         if answer.will_close:
             self.close()
@@ -256,16 +256,18 @@ class HttpServer:
             with suppress(OSError):
                 connection.close()
             raise
-        certificate_ends.note(self._host, _expiries(secured, has_own_authorities=self._has_own_authorities))
+        certificate_ends.record_expiries(
+            self._host, _read_certificate_expiries(secured, has_own_authorities=self._has_own_authorities)
+        )
         return secured
 
-    def _failure(self, error: Exception) -> TransportError:
+    def _make_transport_error(self, error: Exception) -> TransportError:
         """Return the TransportError for an exception, with the caller's `advice` unless the certificate has expired."""
-        failure = self._explained(error)
+        failure = self._explain_error(error)
         fix = failure.fix if _has_expired(error) else self._advice.get(failure.cause, failure.fix)
         return TransportError(failure.cause, failure.what, host=self.name, fix=fix)
 
-    def _explained(self, error: Exception) -> TransportError:
+    def _explain_error(self, error: Exception) -> TransportError:
         """Turn a socket, TLS or HTTP exception into a TransportError that users can understand."""
         if _has_expired(error):
             fix = "`mesosctl status`, on a machine with the cluster's inventory, says how to renew it"
@@ -292,15 +294,19 @@ class HttpServer:
             error, http.client.RemoteDisconnected
         ):
             fix = "does the address need http:// or https://?"
-            return TransportError("connection-lost", f"uses another protocol ({_text(error)})", host=self.name, fix=fix)
+            return TransportError(
+                "connection-lost", f"uses another protocol ({_describe_error(error)})", host=self.name, fix=fix
+            )
         if isinstance(error, ConnectionError | http.client.HTTPException):
             hint = None if self._tls else f"if it uses TLS, try https://{self.name}"
-            return TransportError("connection-lost", f"ended the connection ({_text(error)})", host=self.name, fix=hint)
+            return TransportError(
+                "connection-lost", f"ended the connection ({_describe_error(error)})", host=self.name, fix=hint
+            )
 
         # A rejection by firewalld arrives as "No route to host", or over IPv6 as "Permission denied".
         is_rejected = isinstance(error, OSError) and error.errno in (errno.EHOSTUNREACH, errno.EACCES)
         hint = _FIREWALL if is_rejected else None
-        return TransportError("unreachable", f"cannot be reached ({_text(error)})", host=self.name, fix=hint)
+        return TransportError("unreachable", f"cannot be reached ({_describe_error(error)})", host=self.name, fix=hint)
 
 
 def dial_directly(host: str, port: int) -> socket.socket:
@@ -310,7 +316,7 @@ def dial_directly(host: str, port: int) -> socket.socket:
     return connection
 
 
-def _context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
+def _create_tls_context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
     try:
         if ca_file is None:
             return client_tls.create_context(ca_pem=authorities)
@@ -322,7 +328,7 @@ def _context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
         ) from None
 
 
-def _expiries(connection: ssl.SSLSocket, *, has_own_authorities: bool) -> Iterator[Expiry]:
+def _read_certificate_expiries(connection: ssl.SSLSocket, *, has_own_authorities: bool) -> Iterator[Expiry]:
     """Yield the expiry times of a server's verified certificate and, if we supplied the CAs, of the CA that signed
     it.
     """
@@ -346,5 +352,5 @@ def _has_expired(error: Exception) -> bool:
     return isinstance(error, ssl.SSLCertVerificationError) and getattr(error, "verify_code", None) == _EXPIRED
 
 
-def _text(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     return (isinstance(error, OSError) and error.strerror) or str(error) or type(error).__name__

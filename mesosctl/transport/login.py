@@ -45,11 +45,11 @@ from mesosctl.transport import TransportError
 from mesosctl.transport.algorithms import CERTIFICATE
 from mesosctl.transport.endpoint import DEFAULT_KEYS, SshEndpoint, SshIdentity
 from mesosctl.transport.host_keys import parse_key
-from mesosctl.transport.own_login import is_this_machine, own_login_advice
+from mesosctl.transport.own_login import format_own_login_advice, is_this_machine
 from mesosctl.transport.prompts import Purpose, Question, current_prompts
 from mesosctl.transport.session import SshProtocol
 from mesosctl.transport.ssh_config import NO_AGENT
-from mesosctl.transport.ssh_errors import host_refused
+from mesosctl.transport.ssh_errors import explain_disconnect
 
 UNLOCK = "load the key with `ssh-add`, set ssh.passphrase (env:NAME or file:PATH), or run this on a terminal"
 GIVE_PASSWORD = (
@@ -168,10 +168,10 @@ class Keyring:
         """
         with self._lock:
             if identity.path not in self._files:
-                typed_passphrase = self._prompts.accepted(Question(Purpose.PASSPHRASE, identity.path))
+                typed_passphrase = self._prompts.get_accepted_answer(Question(Purpose.PASSPHRASE, identity.path))
                 try:
                     self._files[identity.path] = _read_key(
-                        identity.path, typed_passphrase or value_of(identity.passphrase)
+                        identity.path, typed_passphrase or get_secret_value(identity.passphrase)
                     )
                 except LockedKey as error:
                     self._files[identity.path] = error
@@ -183,12 +183,12 @@ class Keyring:
             raise key
         return key
 
-    def encrypted(self, endpoint: SshEndpoint) -> list[Path]:
+    def list_encrypted_keys(self, endpoint: SshEndpoint) -> list[Path]:
         """Return those key files for a server that could not be loaded for lack of a passphrase.
 
         A file stays in this list even if another thread has unlocked it since.
         """
-        paths = [identity.path for identity in endpoint.identities] or _default_keys()
+        paths = [identity.path for identity in endpoint.identities] or _list_default_key_paths()
         return [path for path in paths if path in self._encrypted]
 
     def unlock(self, path: Path, passphrase: str) -> bool:
@@ -201,30 +201,32 @@ class Keyring:
                     return False
         return True
 
-    def candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
+    def iter_candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         """Yield the keys to offer to a server, in order. Each key comes with its certificates first, and then alone.
 
         Problems with key files are appended to `problems`.
         """
-        certificates = list(_certificates(endpoint.certificates, problems))
-        host_candidates = list(self._own(endpoint, problems))
+        certificates = list(_read_certificates(endpoint.certificates, problems))
+        host_candidates = list(self._iter_configured_keys(endpoint, problems))
         for candidate in host_candidates:
-            yield from _certified(candidate, certificates)
+            yield from _pair_with_certificates(candidate, certificates)
 
         # The SSH agent may hold the nodes' key too, so it is filtered out here. If that key is restricted, sshd would
         # accept it but give no shell.
-        node_candidates = self._node_key()
+        node_candidates = self._load_node_key()
         excluded_keys = {candidate.key.asbytes() for candidate in (*host_candidates, *node_candidates)}
         shared = [
-            candidate for candidate in self._shared(endpoint, problems) if candidate.key.asbytes() not in excluded_keys
+            candidate
+            for candidate in self._iter_shared_keys(endpoint, problems)
+            if candidate.key.asbytes() not in excluded_keys
         ]
         for candidate in sorted(shared, key=lambda candidate: candidate.key.asbytes() != self._favourite):
-            yield from _certified(candidate, certificates)
+            yield from _pair_with_certificates(candidate, certificates)
 
         if self._may_use_node_key and endpoint.user == "root":
             yield from node_candidates
 
-    def accepted(self, key: PKey) -> None:
+    def remember_accepted_key(self, key: PKey) -> None:
         """Remember that a host has accepted this key, so that other hosts are offered it early."""
         self._favourite = key.asbytes()
 
@@ -235,12 +237,12 @@ class Keyring:
                     agent.close()
             self._agents.clear()
 
-    def _own(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
+    def _iter_configured_keys(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         """Yield the keys that the inventory or the OpenSSH client configuration sets for this server."""
         for identity in endpoint.identities:
-            if (public_key := _public_key(identity.path)) is not None:
+            if (public_key := _read_public_key(identity.path)) is not None:
                 # IdentityFile may point to a public key whose private half is in the agent.
-                agent_keys = [key for key in self._agent_keys(endpoint, problems) if key.asbytes() == public_key]
+                agent_keys = [key for key in self._list_agent_keys(endpoint, problems) if key.asbytes() == public_key]
                 yield from (Candidate(f"agent key {identity.path}", key) for key in agent_keys[:1])
                 if not agent_keys:
                     problems.append(f"the SSH agent does not have the key {identity.path}")
@@ -256,11 +258,11 @@ class Keyring:
             else:
                 yield Candidate(f"key {identity.path}", key)
 
-    def _shared(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
+    def _iter_shared_keys(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         """Yield the keys that any server may be offered: the agent's, the cluster's, and the user's default keys."""
-        for key in self._agent_keys(endpoint, problems):
+        for key in self._list_agent_keys(endpoint, problems):
             yield Candidate(f"agent key {getattr(key, 'comment', '') or key.get_name()}", key)
-        for path in (self._cluster_key, *_default_keys()):
+        for path in (self._cluster_key, *_list_default_key_paths()):
             try:
                 loaded = self.load(SshIdentity(path, None if path == self._cluster_key else endpoint.passphrase))
             except LockedKey as error:
@@ -269,7 +271,7 @@ class Keyring:
             if loaded is not None:
                 yield Candidate(f"key {path}", loaded)
 
-    def _node_key(self) -> list[Candidate]:
+    def _load_node_key(self) -> list[Candidate]:
         """Return a list with the nodes' key, or an empty list. Only root on a master has that key."""
         path = Path("~", NODE_KEY).expanduser()
         try:
@@ -278,7 +280,7 @@ class Keyring:
             return []
         return [Candidate(f"key {path}", key)] if key else []
 
-    def _agent_keys(self, endpoint: SshEndpoint, problems: list[str]) -> tuple[PKey, ...]:
+    def _list_agent_keys(self, endpoint: SshEndpoint, problems: list[str]) -> tuple[PKey, ...]:
         """Return the keys of the SSH agent for this server, connecting to the agent on first use.
 
         An agent that does not answer is added to `problems` only if it was configured, and not just found in
@@ -311,9 +313,9 @@ class OneKey(Keyring):
         super().__init__(cluster_key)
         self._key = key
 
-    def candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
+    def iter_candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         if endpoint.bastion:
-            yield from super().candidates(endpoint, problems)
+            yield from super().iter_candidates(endpoint, problems)
         elif key := self.load(SshIdentity(self._key)):
             yield Candidate(f"key {self._key}", key)
 
@@ -324,26 +326,26 @@ class WithoutClusterKey(Keyring):
     Bastions are still offered every key.
     """
 
-    def candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
+    def iter_candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         try:
             refused_key = self.load(SshIdentity(self._cluster_key))
         except LockedKey:
             refused_key = None
-        for candidate in super().candidates(endpoint, problems):
+        for candidate in super().iter_candidates(endpoint, problems):
             if endpoint.bastion or refused_key is None or candidate.key.asbytes() != refused_key.asbytes():
                 yield candidate
 
 
-def value_of(secret: Secret | None) -> str:
+def get_secret_value(secret: Secret | None) -> str:
     """Return the value of a secret in the inventory, or "" if it is not set or has no value on this machine."""
     return (secret.value or "") if secret else ""
 
 
-def _default_keys() -> list[Path]:
+def _list_default_key_paths() -> list[Path]:
     return [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]
 
 
-def _certificates(paths: Iterable[Path], problems: list[str]) -> Iterator[Certificate]:
+def _read_certificates(paths: Iterable[Path], problems: list[str]) -> Iterator[Certificate]:
     for path in paths:
         try:
             blob = PublicBlob.from_file(str(path))
@@ -355,7 +357,7 @@ def _certificates(paths: Iterable[Path], problems: list[str]) -> Iterator[Certif
             yield Certificate(path, blob)
 
 
-def _certified(candidate: Candidate, certificates: Iterable[Certificate]) -> Iterator[Candidate]:
+def _pair_with_certificates(candidate: Candidate, certificates: Iterable[Certificate]) -> Iterator[Candidate]:
     """Yield a key with each certificate that was issued for it, and then the key alone."""
     adjacent_certificate = candidate.key.public_blob
     # Paramiko has loaded a certificate that lies next to the key file.
@@ -363,11 +365,17 @@ def _certified(candidate: Candidate, certificates: Iterable[Certificate]) -> Ite
         yield Candidate(f"{candidate.label} with its certificate", candidate.key)
     for certificate in certificates:
         if certificate.fits(candidate.key) and certificate.blob != adjacent_certificate:
-            yield Candidate(f"{candidate.label} with {certificate.path}", _copy(candidate.key, certificate.blob))
-    yield candidate if adjacent_certificate is None else Candidate(candidate.label, _copy(candidate.key, None))
+            yield Candidate(
+                f"{candidate.label} with {certificate.path}", _copy_with_certificate(candidate.key, certificate.blob)
+            )
+    yield (
+        candidate
+        if adjacent_certificate is None
+        else Candidate(candidate.label, _copy_with_certificate(candidate.key, None))
+    )
 
 
-def _copy(key: PKey, blob: PublicBlob | None) -> PKey:
+def _copy_with_certificate(key: PKey, blob: PublicBlob | None) -> PKey:
     """Return a copy of the key with another certificate, or with none. Threads share the original, so it must not
     change.
     """
@@ -376,7 +384,7 @@ def _copy(key: PKey, blob: PublicBlob | None) -> PKey:
     return copied
 
 
-def _public_key(path: Path) -> bytes | None:
+def _read_public_key(path: Path) -> bytes | None:
     """Return the public key if a configured key file is a `.pub` file, and otherwise None."""
     if path.suffix != ".pub":
         return None
@@ -429,7 +437,7 @@ class LoginHistory:
     def takes_password(self) -> bool:
         return not {"password", "keyboard-interactive"}.isdisjoint(self.methods)
 
-    def note(self, label: str) -> None:
+    def record_attempt(self, label: str) -> None:
         if label not in self.tried:
             self.tried.append(label)
 
@@ -452,20 +460,20 @@ class SshLogin:
         if self.history.farewell:
             self._ask_for_methods(transport)
 
-        steps = [self._with_password] if self._is_turn_of_password() else [self._with_keys, self._with_password]
+        steps = [self._try_password] if self._should_skip_keys() else [self._try_keys, self._try_password]
         try:
             if transport.is_authenticated() or any(step(transport) for step in steps):
                 return []
         except AuthenticationException as error:
             if "timeout" in str(error).lower():
                 raise
-        raise self._refusal(transport)
+        raise self._make_refusal(transport)
 
     @property
     def _password(self) -> str:
-        return self.typed_password or value_of(self.endpoint.password)
+        return self.typed_password or get_secret_value(self.endpoint.password)
 
-    def _is_turn_of_password(self) -> bool:
+    def _should_skip_keys(self) -> bool:
         """Return whether to go straight to the password, because an earlier connection has already tried the keys.
 
         More keys could use up the attempts that the server allows. They are still needed if the server demands both a
@@ -475,16 +483,16 @@ class SshLogin:
         has_untried_password = bool(self.typed_password) or (bool(self._password) and "password" not in history.tried)
         return has_untried_password and history.takes_password and not history.needs_key_and_password
 
-    def _with_keys(self, transport: SshProtocol) -> bool:
+    def _try_keys(self, transport: SshProtocol) -> bool:
         """Offer the keys one by one, and return whether one of them completed the login.
 
         The result is also False if the server accepts a key but demands a password in addition.
         """
-        for candidate in self.keyring.candidates(self.endpoint, self.problems):
+        for candidate in self.keyring.iter_candidates(self.endpoint, self.problems):
             if candidate.blob in self.history.refused_keys:
                 continue
 
-            self.history.note(candidate.label)
+            self.history.record_attempt(candidate.label)
             try:
                 further_methods = transport.auth_publickey(self.endpoint.user, candidate.key)
             except BadAuthenticationType:
@@ -500,17 +508,17 @@ class SshLogin:
             if further_methods:
                 self.history.needs_key_and_password = True
                 return False
-            self.keyring.accepted(candidate.key)
+            self.keyring.remember_accepted_key(candidate.key)
             return True
         return False
 
-    def _with_password(self, transport: SshProtocol) -> bool:
+    def _try_password(self, transport: SshProtocol) -> bool:
         """Send the password, if there is one, and return whether that completed the login."""
         if not self._password:
             if self.endpoint.password:
                 self.problems.append(f"ssh.password ({self.endpoint.password.reference}) has no value")
             return False
-        self.history.note("password")
+        self.history.record_attempt("password")
         further_methods = transport.auth_password(self.endpoint.user, self._password)
         return not further_methods
 
@@ -525,16 +533,18 @@ class SshLogin:
                 transport.auth_none(self.endpoint.user)
         self.history.methods = transport.login_methods or self.history.methods
 
-    def _refusal(self, transport: SshProtocol) -> TransportError:
+    def _make_refusal(self, transport: SshProtocol) -> TransportError:
         """Return the error for a failed login, with what was tried and advice on what to change."""
         history = self.history
         hung_up = not transport.is_active()
         if hung_up and not transport.farewell:
-            return host_refused(self.endpoint, transport.banner)
+            return explain_disconnect(self.endpoint, transport.banner)
         self._ask_for_methods(transport)
         history.farewell = transport.farewell or history.farewell
 
-        encrypted_keys = self.keyring.encrypted(self.endpoint) if hung_up or "publickey" in history.methods else []
+        encrypted_keys = (
+            self.keyring.list_encrypted_keys(self.endpoint) if hung_up or "publickey" in history.methods else []
+        )
         is_cut_short = "too many" in transport.farewell.lower() and "password" not in history.tried
         fixes = [UNLOCK] if encrypted_keys else []
         if is_cut_short and not self.endpoint.identities:
@@ -545,15 +555,15 @@ class SshLogin:
             fixes.append(OTHER_USER if self.endpoint.user == "root" else OTHER_LOGIN)
         fix = "; or ".join(fixes)
         if not encrypted_keys and is_this_machine(self.endpoint, transport.host_key):
-            fix = f"{own_login_advice(self.endpoint)}\notherwise, {fix}"
+            fix = f"{format_own_login_advice(self.endpoint)}\notherwise, {fix}"
 
         cause = "passphrase" if encrypted_keys and self.endpoint.identities else "authentication"
-        refusal = LoginRefused(cause, self._what_happened(), host=self.endpoint.host, fix=fix)
+        refusal = LoginRefused(cause, self._describe_failure(), host=self.endpoint.host, fix=fix)
         refusal.takes_password, refusal.encrypted_keys = history.takes_password, encrypted_keys
         refusal.is_cut_short = is_cut_short
         return refusal
 
-    def _what_happened(self) -> str:
+    def _describe_failure(self) -> str:
         history = self.history
         # The address is left out where it adds nothing. The message is then the same for all hosts, and is shown only
         # once.

@@ -39,7 +39,7 @@ def is_this_machine(endpoint: SshEndpoint, host_key: PKey | None) -> bool:
     return is_own_account and has_own_key and _is_own_address(endpoint.address)
 
 
-def own_login_advice(endpoint: SshEndpoint) -> str:
+def format_own_login_advice(endpoint: SshEndpoint) -> str:
     """Return advice with the commands, one on each line, that authorize a key which mesosctl will offer."""
     offered = [identity.path for identity in endpoint.identities]
     offered += [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]

@@ -43,7 +43,7 @@ class Pipe:
     def read(self) -> bytes:
         """Wait for the next piece of output and return it. Return b"" once the script has ended."""
         with self._watched():
-            self._session.excuse_silence()
+            self._session.reset_silence_timer()
             while not self._arrived and self._session.wait():
                 pass
             if not self._arrived:
@@ -54,14 +54,14 @@ class Pipe:
         """Yield all further output, in constant memory."""
         session, arrived = self._session, self._arrived
         with self._watched():
-            session.excuse_silence()
+            session.reset_silence_timer()
             while session.wait():
                 if sum(map(len, arrived)) < BATCH:
                     time.sleep(BATCH_SECONDS)
                     session.pump()
                 while arrived:
                     yield arrived.popleft()
-                session.excuse_silence()
+                session.reset_silence_timer()
 
             session.finish()
             while arrived:

@@ -42,7 +42,7 @@ def log_in(
     opened: list[Opened] = []
     refusals: list[LoginRefused] = []
 
-    def works(password: str) -> bool:
+    def try_login(password: str) -> bool:
         try:
             opened.append(connect(password))
         except LoginRefused as refusal:
@@ -51,8 +51,8 @@ def log_in(
         prompts.logged_in.add(login)
         return True
 
-    def unlocks(key: Path) -> bool:
-        reply = prompts.answer(
+    def try_unlock(key: Path) -> bool:
+        reply = prompts.find_answer(
             Question(Purpose.PASSPHRASE, key),
             str(key),
             partial(keyring.unlock, key),
@@ -62,8 +62,8 @@ def log_in(
         return reply is Reply.ACCEPTED
 
     # First try without asking: with the keys, and with a password that another host has accepted.
-    known_password = "" if has_password else prompts.accepted(question, login)
-    if works(known_password):
+    known_password = "" if has_password else prompts.get_accepted_answer(question, login)
+    if try_login(known_password):
         return opened[0]
     if known_password and may_ask:
         prompts.reject(question, login)
@@ -71,7 +71,7 @@ def log_in(
     # Then ask for the passphrases of encrypted keys, unless the operator has already typed a usable password.
     if question.purpose not in prompts.typed_ahead or not refusals[0].takes_password:
         for key in refusals[0].encrypted_keys:
-            if unlocks(key) and works(""):
+            if try_unlock(key) and try_login(""):
                 return opened[0]
 
     # Finally ask for a password, unless the inventory has one, or the server accepts none.
@@ -80,7 +80,7 @@ def log_in(
         raise refusals[-1]
 
     prompt = f"Password of {login}" if may_ask else None
-    match prompts.answer(question, login, works, prompt=prompt, is_interrupted=is_interrupted):
+    match prompts.find_answer(question, login, try_login, prompt=prompt, is_interrupted=is_interrupted):
         case Reply.ACCEPTED:
             return opened[0]
         case Reply.MISSING:

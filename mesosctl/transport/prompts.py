@@ -83,7 +83,7 @@ class Prompts:
         quiet.terminal = None
         return quiet
 
-    def accepted(self, question: Question, host: str = "") -> str:
+    def get_accepted_answer(self, question: Question, host: str = "") -> str:
         """Return the answer that has worked, or "" if there is none or this host has rejected it."""
         answers = self._answers.get(question)
         return answers.accepted if answers and host not in answers.rejected_by else ""
@@ -92,7 +92,7 @@ class Prompts:
         """Note that the accepted answer does not work on this host."""
         self._answers[question].rejected_by.add(host)
 
-    def answer(
+    def find_answer(
         self,
         question: Question,
         host: str,
@@ -120,7 +120,7 @@ class Prompts:
             if host in answers.rejected_by:
                 return Reply.REJECTED
             if not answers.accepted:
-                return _try_alone(answers, host, works, ask)
+                return _try_new_answers(answers, host, works, ask)
 
         # An answer that another host has accepted is no typo, so hosts may try it in parallel.
         if works(answers.accepted):
@@ -129,7 +129,7 @@ class Prompts:
         return Reply.REJECTED
 
 
-def _try_alone(answers: _Answers, host: str, works: Callable[[str], bool], ask: Callable[[str], str]) -> Reply:
+def _try_new_answers(answers: _Answers, host: str, works: Callable[[str], bool], ask: Callable[[str], str]) -> Reply:
     """Try answers to an open question on one host, until one works or there are no more.
 
     The caller holds `answers.turn`, so no other host tries at the same time.
@@ -158,22 +158,22 @@ def _try_alone(answers: _Answers, host: str, works: Callable[[str], bool], ask: 
     return Reply.WITHHELD if answers.attempts else Reply.MISSING
 
 
-_of_command: list[Prompts] = []
+_command_prompts: list[Prompts] = []
 
 
 @contextmanager
-def asking_at(terminal: Terminal | None) -> Iterator[Prompts]:
+def share_prompts(terminal: Terminal | None) -> Iterator[Prompts]:
     """Make all transports that are created in the `with` block ask at `terminal`, and share their answers.
 
     This state is global, because there is only one terminal.
     """
-    _of_command.append(Prompts(terminal))
+    _command_prompts.append(Prompts(terminal))
     try:
-        yield _of_command[-1]
+        yield _command_prompts[-1]
     finally:
-        _of_command.pop()
+        _command_prompts.pop()
 
 
 def current_prompts() -> Prompts:
     """Return the prompts of the running command. Outside a command, return ones that ask nothing."""
-    return _of_command[-1] if _of_command else Prompts()
+    return _command_prompts[-1] if _command_prompts else Prompts()

@@ -18,7 +18,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.support.addresses import is_loopback
 from mesosctl.transport import NoTunnel
-from mesosctl.transport.endpoint import Endpoints, destination, member
+from mesosctl.transport.endpoint import Endpoints, find_cluster_host, get_ssh_destination
 from mesosctl.transport.http import dial_directly
 from mesosctl.transport.prompts import current_prompts
 
@@ -51,47 +51,47 @@ class Routes:
         self._endpoints = Endpoints(cluster)
         self._always_tunnels = via_ssh or any(host.ssh.address for host in cluster.hosts)
         self._ways: dict[str, Way] = {}
-        self._instead_of_trying: Way | None = None
+        self._way_after_failed_tunnel: Way | None = None
         """Replaces TUNNEL_FIRST once a tunnel has failed, so that a command does not repeat a failing login."""
         self._forwarders: dict[bool, Forwarder] = {}
         self._lock = threading.Lock()
 
-    def way(self, host: Host) -> Way:
+    def find_way(self, host: Host) -> Way:
         """Return how a host's services are reached."""
         if host.name not in self._ways:
-            self._ways[host.name] = self._decide(host)
+            self._ways[host.name] = self._decide_way(host)
         return self._ways[host.name]
 
     def dial(self, address: str, port: int) -> socket.socket:
         """Connect to a port of a host, which is given by name or address. Raise OSError or TransportError on
         failure.
         """
-        way = Way.TUNNEL if self.is_only_inside(address) else self.way(self._host_for(address))
+        way = Way.TUNNEL if self.is_remote_loopback(address) else self.find_way(self._find_host(address))
         if way is Way.TUNNEL_FIRST:
-            way = self._instead_of_trying or way
+            way = self._way_after_failed_tunnel or way
 
         match way:
             case Way.DIRECT:
                 return dial_directly(address, port)
             case Way.TUNNEL:
-                return self._forwarder(may_ask=True).dial(address, port)
+                return self._get_forwarder(may_ask=True).dial(address, port)
             case Way.TUNNEL_FIRST:
                 return self._dial_either_way(address, port)
 
-    def is_only_inside(self, address: str) -> bool:
+    def is_remote_loopback(self, address: str) -> bool:
         """Return whether this is the loopback address of another machine, which only a tunnel can reach."""
-        return is_loopback(address) and not self._is_this_machine(self._host_for(address))
+        return is_loopback(address) and not self._is_this_machine(self._find_host(address))
 
     def close(self) -> None:
         for forwarder in self._forwarders.values():
             forwarder.close()
 
-    def _decide(self, host: Host) -> Way:
-        if self._always_tunnels or self.is_only_inside(host.address):
+    def _decide_way(self, host: Host) -> Way:
+        if self._always_tunnels or self.is_remote_loopback(host.address):
             return Way.TUNNEL
         if self._is_this_machine(host):
             return Way.DIRECT
-        server = self._ssh_server(host)
+        server = self._find_ssh_server(host)
         return Way.DIRECT if server and _is_same_place(server[0], host.address) else Way.TUNNEL_FIRST
 
     def _dial_either_way(self, address: str, port: int) -> socket.socket:
@@ -100,7 +100,7 @@ class Routes:
         The operator is asked for an SSH password only after both have failed.
         """
         try:
-            return self._forwarder(may_ask=False).dial(address, port)
+            return self._get_forwarder(may_ask=False).dial(address, port)
         except NoTunnel as error:
             tunnel_error = error
 
@@ -108,16 +108,16 @@ class Routes:
             connection = dial_directly(address, port)
         except OSError as error:
             if tunnel_error.cause in _ANSWERABLE and current_prompts().terminal:
-                self._instead_of_trying = Way.TUNNEL
-                return self._forwarder(may_ask=True).dial(address, port)
+                self._way_after_failed_tunnel = Way.TUNNEL
+                return self._get_forwarder(may_ask=True).dial(address, port)
             message = (
                 f"{tunnel_error.what}; without SSH, port {port} cannot be reached either ({error.strerror or error})"
             )
             raise NoTunnel(tunnel_error.cause, message, host=tunnel_error.host, fix=tunnel_error.fix) from None
-        self._instead_of_trying = Way.DIRECT
+        self._way_after_failed_tunnel = Way.DIRECT
         return connection
 
-    def _forwarder(self, *, may_ask: bool) -> Forwarder:
+    def _get_forwarder(self, *, may_ask: bool) -> Forwarder:
         """Return the shared opener of tunnels, creating it on first use. `may_ask` allows it to prompt for
         passwords.
         """
@@ -129,22 +129,22 @@ class Routes:
                 self._forwarders[may_ask] = Forwarder(self._cluster, may_ask=may_ask)
             return self._forwarders[may_ask]
 
-    def _host_for(self, address: str) -> Host:
+    def _find_host(self, address: str) -> Host:
         """Return the inventory's host with this name or address.
 
         For an unknown address, such as one that the cluster has reported, return the first server, so that the address
         is reached in the same way as that server.
         """
         servers = self._cluster.with_role(Role.MARATHON) or self._cluster.with_role(Role.MASTER) or self._cluster.hosts
-        return member(self._cluster, address) or servers[0]
+        return find_cluster_host(self._cluster, address) or servers[0]
 
-    def _ssh_server(self, host: Host) -> tuple[str, int] | None:
+    def _find_ssh_server(self, host: Host) -> tuple[str, int] | None:
         """Return the address and port to which SSH connects, or None if a bastion or a ProxyCommand is in between."""
         try:
-            endpoint = self._endpoints.of(host)
+            endpoint = self._endpoints.resolve(host)
         # A faulty ~/.ssh/config must not stop users who need no SSH.
         except MesosctlError:
-            address, ssh = destination(host)
+            address, ssh = get_ssh_destination(host)
             return None if ssh.jump else (address, ssh.port)
         return None if endpoint.jump or endpoint.proxy_command else (endpoint.address, endpoint.port)
 
@@ -154,25 +154,25 @@ class Routes:
         SSH must reach it at a loopback address. A port other than 22 is usually forwarded to another machine, so in
         that case the host must also have one of this machine's host keys.
         """
-        server = self._ssh_server(host)
-        if not server or not any(map(is_loopback, _addresses_of(server[0]))):
+        server = self._find_ssh_server(host)
+        if not server or not any(map(is_loopback, _resolve_addresses(server[0]))):
             return False
-        return server[1] == SSH_PORT or not _own_host_keys().isdisjoint(map(_without_comment, host.host_keys))
+        return server[1] == SSH_PORT or not _read_own_host_keys().isdisjoint(map(_without_comment, host.host_keys))
 
 
 def _is_same_place(first: str, second: str) -> bool:
     """Return whether two names or addresses are equal, or resolve to a common address."""
-    return first.lower() == second.lower() or not _addresses_of(first).isdisjoint(_addresses_of(second))
+    return first.lower() == second.lower() or not _resolve_addresses(first).isdisjoint(_resolve_addresses(second))
 
 
-def _addresses_of(name: str) -> set[str]:
+def _resolve_addresses(name: str) -> set[str]:
     try:
         return {str(entry[4][0]) for entry in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)}
     except (OSError, UnicodeError):
         return set()
 
 
-def _own_host_keys() -> set[str]:
+def _read_own_host_keys() -> set[str]:
     try:
         return {_without_comment(path.read_text()) for path in OWN_HOST_KEYS.glob("ssh_host_*_key.pub")}
     except OSError:

@@ -19,7 +19,7 @@ _ahead: dict[str, float] = {}
 """By how many seconds each server's clock is ahead of this machine's."""
 
 
-def note(server: str, date: str | None) -> None:
+def record_date_header(server: str, date: str | None) -> None:
     """Record how far a server's clock is off, from the `Date` header of a response that has just arrived."""
     with suppress(ValueError, OverflowError):
         if parsed := parsedate_tz(date):

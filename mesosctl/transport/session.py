@@ -65,11 +65,11 @@ class Outlet:
 
     def __init__(self, protocol: SshProtocol) -> None:
         self._protocol = protocol
-        self._turn = threading.Lock()
+        self._send_lock = threading.Lock()
         self._closed = False
 
     def _send_user_message(self, message: Message) -> None:
-        with self._turn:
+        with self._send_lock:
             if not self._closed:
                 self._closed = message.asbytes()[:1] == cMSG_CHANNEL_CLOSE
                 self._protocol._send_user_message(message)  # type: ignore[attr-defined]
@@ -92,7 +92,7 @@ class SshProtocol(NegotiatingTransport):
         self.banner_timeout = patience * 2
         self.auth_timeout = patience * 3
         self.channel_timeout = STALL
-        self._prefer(key_types)
+        self._order_algorithms(key_types)
         self.farewell = ""
         """The reason that the server gave for disconnecting, if it gave one."""
 
@@ -109,7 +109,7 @@ class SshProtocol(NegotiatingTransport):
         assert isinstance(self.packetizer, QuietPacketizer)
         return tuple(filter(None, self.packetizer.login_methods))
 
-    def _prefer(self, key_types: list[str]) -> None:
+    def _order_algorithms(self, key_types: list[str]) -> None:
         """Put the stored types of host keys, and the fastest ciphers, first in the negotiation."""
         options = self.get_security_options()
         stored_types = [name for key in key_types for name in (RSA_SIGNATURES if key == RSA else (key,))]
@@ -178,7 +178,7 @@ class SessionRefused(Exception):
 
 
 @contextmanager
-def _named() -> Iterator[None]:
+def _translate_connection_errors() -> Iterator[None]:
     """Turn Paramiko's errors about an ended connection into ConnectionLost."""
     try:
         yield
@@ -215,8 +215,8 @@ class CommandSession:
         self._resumed = 0.0
 
         try:
-            with _named():
-                self._channel: Channel = self._open(self._patience(STALL))
+            with _translate_connection_errors():
+                self._channel: Channel = self._open_channel(self._limit_wait(STALL))
         except ConnectionLost:
             if time.monotonic() >= deadline:
                 raise DeadlineExceeded from None
@@ -225,10 +225,10 @@ class CommandSession:
         self._channel.in_buffer.set_event(self._changed)
         self._channel.in_stderr_buffer.set_event(self._changed)
         self._channel.settimeout(SEND_SLICE)
-        with _named():
+        with _translate_connection_errors():
             protocol.execute(self._channel, command)
 
-    def _open(self, timeout: float) -> Channel:
+    def _open_channel(self, timeout: float) -> Channel:
         try:
             if self._is_bulk:
                 return self._protocol.open_session(BULK_WINDOW, BULK_PACKET, timeout=timeout)
@@ -247,10 +247,10 @@ class CommandSession:
     def resume(self, deadline: float) -> None:
         """Prepare an idle session for new work, with a new deadline. Its silence while it was idle does not count."""
         self.deadline = deadline
-        self.excuse_silence()
+        self.reset_silence_timer()
         self.forget_errors()
 
-    def excuse_silence(self) -> None:
+    def reset_silence_timer(self) -> None:
         """Count the server's silence from now on. Call this when the server had to wait for us, and so had nothing to
         send.
         """
@@ -268,7 +268,7 @@ class CommandSession:
                 return False
 
             try:
-                with _named():
+                with _translate_connection_errors():
                     sent = self._send(bytes(view[:CHUNK]))
             except ConnectionLost:
                 # If the connection still works, then only this channel was closed.
@@ -292,7 +292,7 @@ class CommandSession:
     def end_input(self) -> None:
         """Let the command read the end of its input."""
         if not self._channel.closed:
-            with _named():
+            with _translate_connection_errors():
                 self._channel.shutdown_write()
 
     def pump(self) -> None:
@@ -302,11 +302,11 @@ class CommandSession:
         """
         channel = self._channel
         if channel.recv_ready():
-            with _named():
+            with _translate_connection_errors():
                 data = channel.recv(BULK_WINDOW)
             self.on_output(data)
         while channel.recv_stderr_ready():
-            with _named():
+            with _translate_connection_errors():
                 data = channel.recv_stderr(CHUNK)
             self._errors = (self._errors + data)[-ERRORS_KEPT:]
 
@@ -314,7 +314,7 @@ class CommandSession:
         """Wait for more output and read it. Return False if no more will come."""
         channel = self._channel
         silence_after_exit = 0.0
-        while not self._changed.wait(self._patience(SLICE)):
+        while not self._changed.wait(self._limit_wait(SLICE)):
             self._check_alive()
             if channel.exit_status_ready() and not self._is_bulk:
                 if silence_after_exit >= AFTER_EXIT:
@@ -329,7 +329,7 @@ class CommandSession:
         """Read all output and wait for the command to end. Return its exit status, or -1 if there is none."""
         while self.wait():
             pass
-        while not self._channel.status_event.wait(self._patience(SLICE)):
+        while not self._channel.status_event.wait(self._limit_wait(SLICE)):
             self._check_alive()
         self.pump()
 
@@ -346,10 +346,10 @@ class CommandSession:
 
     def close(self) -> None:
         """Close the session. A program that is still running is not killed, but ends when it next writes a line."""
-        with suppress(ConnectionLost), _named():
+        with suppress(ConnectionLost), _translate_connection_errors():
             self._channel.close()
 
-    def _patience(self, longest: float) -> float:
+    def _limit_wait(self, longest: float) -> float:
         """Return the seconds to wait: `longest`, or less if the deadline comes sooner."""
         return max(0.0, min(longest, self.deadline - time.monotonic()))
 
@@ -364,7 +364,7 @@ class CommandSession:
         if silence > STALL:
             raise ConnectionLost(f"it sent nothing for {STALL:g} s")
         if silence > PING:
-            with _named():
+            with _translate_connection_errors():
                 self._protocol.ping()
 
 

@@ -44,7 +44,7 @@ class ProgramRun:
         self._program = program
         self._on_line = on_line
         self._marker = f"# {secrets.token_hex(8)}"
-        self._lines = LineSplitter(self._line)
+        self._lines = LineSplitter(self._handle_line)
         self._greeting = Greeting(self._lines.feed)
         self.feed = self._greeting.feed
         """The callback that must be given the session's output."""
@@ -79,7 +79,7 @@ class ProgramRun:
         marker = f"{self._marker}\n" if reuses_session else ""
         session.send(f"{marker}{self._greeting.command}\n{self._program}".encode())
 
-        if reuses_session and self._begins(session):
+        if reuses_session and self._wait_for_start(session):
             while not self._is_done and session.wait():
                 pass
             self.shell_remains = self._is_done
@@ -92,7 +92,7 @@ class ProgramRun:
         self._lines.end()
         return status
 
-    def _begins(self, session: CommandSession) -> bool:
+    def _wait_for_start(self, session: CommandSession) -> bool:
         """Wait up to `GREETING` seconds for the program to begin, and return whether it has."""
         deadline, session.deadline = session.deadline, min(session.deadline, time.monotonic() + GREETING)
         try:
@@ -105,7 +105,7 @@ class ProgramRun:
         session.deadline = deadline
         return self.has_begun
 
-    def _line(self, line: str) -> None:
+    def _handle_line(self, line: str) -> None:
         """Pass on a line of output. The marker, which may follow an unfinished last line, ends the program's output."""
         if self._is_done:
             # This line comes from a daemon that the program has started.

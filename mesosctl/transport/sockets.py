@@ -73,21 +73,21 @@ class BufferedSocket:
         """When the last bytes arrived."""
         stream.settimeout(patience)
 
-    def relax(self) -> None:
+    def lift_login_timeout(self) -> None:
         """Stop treating silence as an error, because the login is complete."""
         self._patience = None
         self._stream.settimeout(TICK)
 
     def recv(self, size: int) -> bytes:
         if not self._buffer:
-            self._fill()
+            self._fill_buffer()
         start, self._offset = self._offset, self._offset + size
         piece = self._buffer[start : self._offset]
         if self._offset >= len(self._buffer):
             self._buffer = b""  # an idle connection keeps no buffer
         return piece
 
-    def _fill(self) -> None:
+    def _fill_buffer(self) -> None:
         try:
             self._buffer = self._stream.recv(CHUNK)
         except TimeoutError:
@@ -171,7 +171,7 @@ class Connector:
                 failure = error
             self._check_stopped(host)
         assert failure is not None
-        raise _unconnected(host, address, port, timeout, failure)
+        raise _make_connect_error(host, address, port, timeout, failure)
 
     def _connect(self, target: AddressInfo, timeout: float) -> socket.socket:
         """Connect to one IP address. While it connects, the socket is registered so that `stop` can close it."""
@@ -185,7 +185,7 @@ class Connector:
                 raise OSError(errno.ECANCELED, "interrupted")
             sock.settimeout(timeout)
             sock.connect(socket_address)
-            _tune(sock)
+            _set_tcp_options(sock)
         except BaseException:
             sock.close()
             raise
@@ -200,7 +200,7 @@ class Connector:
         The resolver cannot be cancelled, so it runs in a thread, which is abandoned after `timeout` or an interruption.
         """
         try:
-            return _addresses(address, port, socket.AI_NUMERICHOST)
+            return _look_up_addresses(address, port, socket.AI_NUMERICHOST)
         except (socket.gaierror, UnicodeError):
             # It is a name, and not an IP address.
             pass
@@ -209,7 +209,7 @@ class Connector:
 
         def ask() -> None:
             try:
-                answer.put(_addresses(address, port, 0))
+                answer.put(_look_up_addresses(address, port, 0))
             except (OSError, UnicodeError) as error:
                 answer.put(error)
 
@@ -237,11 +237,11 @@ class Connector:
             raise TransportError("interrupted", "interrupted while connecting", host=host)
 
 
-def _addresses(address: str, port: int, flags: int) -> list[AddressInfo]:
+def _look_up_addresses(address: str, port: int, flags: int) -> list[AddressInfo]:
     return socket.getaddrinfo(address, port, socket.AF_UNSPEC, socket.SOCK_STREAM, 0, flags)
 
 
-def _tune(sock: socket.socket) -> None:
+def _set_tcp_options(sock: socket.socket) -> None:
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     # A host that lost power does not close its connections: the kernel probes it after 15 s of silence, and gives up
     # after STALL.
@@ -256,7 +256,7 @@ def _tune(sock: socket.socket) -> None:
             sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
 
 
-def _unconnected(host: str, address: str, port: int, timeout: float, error: OSError) -> TransportError:
+def _make_connect_error(host: str, address: str, port: int, timeout: float, error: OSError) -> TransportError:
     """Return the TransportError, with advice, for a TCP connection that could not be made."""
     where = f"{address} port {port}"
     if isinstance(error, TimeoutError) or error.errno == errno.ETIMEDOUT:
@@ -290,7 +290,7 @@ UNINTERRUPTED = 'trap "" INT; exec "$0" -c "$1"'
 """Runs a ProxyCommand with SIGINT ignored. Ctrl-C would otherwise kill it before its connection is closed in order."""
 
 
-class Carried(socket.socket):
+class ProxyCommandSocket(socket.socket):
     """A socket whose other end is the standard input and output of a ProxyCommand. Closing it ends that program."""
 
     def __init__(self, command: str) -> None:
@@ -312,14 +312,14 @@ class Carried(socket.socket):
         super().__init__(fileno=ours.detach())
         self._errors = b""
         self._ended = threading.Event()
-        threading.Thread(target=self._listen, daemon=True).start()
+        threading.Thread(target=self._collect_errors, daemon=True).start()
 
     def close(self) -> None:
         super().close()
         with suppress(ProcessLookupError):
             self._process.send_signal(signal.SIGHUP)
 
-    def last_words(self, timeout: float) -> str | None:
+    def wait_for_errors(self, timeout: float) -> str | None:
         """Wait up to `timeout` seconds for the program to exit, and return its standard error, or None if it still
         runs.
         """
@@ -327,7 +327,7 @@ class Carried(socket.socket):
             return None
         return self._errors.decode("utf-8", "replace").strip()
 
-    def _listen(self) -> None:
+    def _collect_errors(self) -> None:
         """Keep the end of the program's standard error, and signal when the program has exited."""
         assert self._process.stderr is not None
         with self._process.stderr as errors:

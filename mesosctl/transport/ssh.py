@@ -31,7 +31,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
 from mesosctl.transport.fabric_connection import FabricConfig, FabricConnection
-from mesosctl.transport.host_keys import HostKey, Stored, TrustedKeys, judge
+from mesosctl.transport.host_keys import HostKey, StoredKeys, TrustedKeys, verify_host_key
 from mesosctl.transport.login import Keyring, LoginHistory, LoginRefused, OneKey, SshLogin, WithoutClusterKey
 from mesosctl.transport.pipe import Pipe
 from mesosctl.transport.prompted_login import log_in
@@ -45,14 +45,14 @@ from mesosctl.transport.session import (
     SshProtocol,
 )
 from mesosctl.transport.shell import ONE_PROGRAM, PROGRAMS, ProgramRun, ends_itself
-from mesosctl.transport.sockets import BufferedSocket, Carried, Connector, Stream
-from mesosctl.transport.ssh_errors import explain, no_program
-from mesosctl.transport.sudo import Greeting, Root, put_script
+from mesosctl.transport.sockets import BufferedSocket, Connector, ProxyCommandSocket, Stream
+from mesosctl.transport.ssh_errors import explain_connection_error, explain_unstarted_program
+from mesosctl.transport.sudo import Greeting, Root, make_put_script
 
-HostKeyCheck = Callable[[SshEndpoint, Stored, HostKey], None]
+HostKeyCheck = Callable[[SshEndpoint, StoredKeys, HostKey], None]
 """A function that compares a server's key with the stored ones, and raises TransportError to reject it."""
 
-PATIENCE = (0.01, 0.03, 0.1, 0.3)
+SESSION_RETRY_DELAYS = (0.01, 0.03, 0.1, 0.3)
 """The seconds to wait after each refused attempt to open a session. After the last, a new connection is made."""
 NO_ALIASES = SSHConfig()
 """Replaces ~/.ssh/config for Fabric, because `Endpoints` has already applied it."""
@@ -75,36 +75,36 @@ class SshTransport:
 
     def connect(self, host: Host) -> SshConnection:
         """Connect to a host, verify the host keys on the way, and log in. Raise TransportError on failure."""
-        endpoint = self._endpoints.of(host)
+        endpoint = self._endpoints.resolve(host)
         # The OpenSSH client configuration has replaced root with another user, who needs sudo.
         if endpoint.user != host.ssh.user:
             host = replace(host, ssh=replace(host.ssh, user=endpoint.user, sudo=True))
-        return SshConnection(self, host, lambda: self._open(endpoint, judge))
+        return SshConnection(self, host, lambda: self._open_connection(endpoint, verify_host_key))
 
-    def show_key(self, host: Host, on_key: HostKeyCheck) -> None:
+    def fetch_host_key(self, host: Host, on_key: HostKeyCheck) -> None:
         """Get a host's key without logging in, and pass it to `on_key`.
 
         `on_key` is first called for each bastion on the way. Its exceptions pass through, and a failed connection
         raises TransportError.
         """
 
-        def look(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
+        def report_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> None:
             on_key(endpoint, stored, key)
             if not endpoint.bastion:
                 raise KeyShown
 
         with suppress(KeyShown):
-            self.release(self._open(self._endpoints.of(host), look))
+            self.release(self._open_connection(self._endpoints.resolve(host), report_key))
 
     def interrupt(self) -> None:
         """Make every blocked `connect`, `run` and `put` raise TransportError with the cause `interrupted`."""
         self.interrupted = True
         self._dialler.stop()
-        self._hang_up()
+        self._close_all_sockets()
 
     def close(self) -> None:
         """Close what is still open."""
-        self._hang_up()
+        self._close_all_sockets()
         self._keyring.close()
 
     def release(self, connection: FabricConnection) -> None:
@@ -115,13 +115,13 @@ class SshTransport:
                 self._wires.discard(protocol.wire)
         connection.client.close()
 
-    def _hang_up(self) -> None:
+    def _close_all_sockets(self) -> None:
         with self._lock:
             wires, self._wires = self._wires, set()
         for wire in wires:
             wire.close()
 
-    def _open(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
+    def _open_connection(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
         """Return a logged-in connection to a host or a bastion, prompting for passphrases or a password if
         necessary.
         """
@@ -130,15 +130,15 @@ class SshTransport:
         def connect(typed_password: str) -> FabricConnection:
             # A scan for host keys may pass a bastion that is not trusted yet, and that must not be sent a password. So
             # a typed password always requires a stored host key.
-            verify = judge if typed_password else check
+            verify = verify_host_key if typed_password else check
             try:
-                return self._attempt(endpoint, verify, history, typed_password)
+                return self._attempt_login(endpoint, verify, history, typed_password)
             except LoginRefused as refusal:
                 if not refusal.is_cut_short:
                     raise
             # The server disconnected after too many keys, perhaps just as the cluster's key was offered. A second
             # connection goes on with the password or the remaining keys.
-            return self._attempt(endpoint, verify, history, typed_password)
+            return self._attempt_login(endpoint, verify, history, typed_password)
 
         try:
             return log_in(endpoint, connect, self._keyring, self.prompts, lambda: self.interrupted)
@@ -147,26 +147,26 @@ class SshTransport:
                 raise TransportError("interrupted", "interrupted while connecting", host=endpoint.host) from None
             raise
 
-    def _attempt(
+    def _attempt_login(
         self, endpoint: SshEndpoint, check_key: HostKeyCheck, history: LoginHistory, typed_password: str = ""
     ) -> FabricConnection:
         """Make one connection, directly or through a bastion or a ProxyCommand, and try to log in on it.
 
         `check_key` decides whether the server's host key is trusted. Failures are raised as TransportError.
         """
-        stored = self._trusted.stored(endpoint)
+        stored = self._trusted.look_up(endpoint)
         options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring, history, typed_password)}
 
-        proxy_socket: Carried | None = None
+        proxy_socket: ProxyCommandSocket | None = None
         gateway: FabricConnection | bool = False  # False keeps Fabric from looking for one itself
         if endpoint.jump is not None:
-            gateway = self._bastion(endpoint, endpoint.jump, check_key)
+            gateway = self._connect_to_bastion(endpoint, endpoint.jump, check_key)
         elif endpoint.proxy_command:
-            options["sock"] = proxy_socket = _carried(endpoint, endpoint.proxy_command)
+            options["sock"] = proxy_socket = _start_proxy_command(endpoint, endpoint.proxy_command)
         else:
             options["sock"] = self._dialler.dial(endpoint.host, endpoint.address, endpoint.port, endpoint.timeout)
 
-        def start(stream: Stream, disabled_algorithms: object = None) -> SshProtocol:
+        def make_protocol(stream: Stream, disabled_algorithms: object = None) -> SshProtocol:
             protocol = SshProtocol(stream, endpoint.timeout, [key.type for key in stored.keys])
             protocol.certificates_first = bool(stored.authorities)
             with self._lock:
@@ -182,7 +182,7 @@ class SshTransport:
             gateway=gateway,
             gateway_timeout=endpoint.timeout,
             config=FabricConfig(lazy=True, ssh_config=NO_ALIASES),
-            connect_kwargs={"transport_factory": start, **options},
+            connect_kwargs={"transport_factory": make_protocol, **options},
         )
         connection.client.set_missing_host_key_policy(Verify(lambda key: check_key(endpoint, stored, key)))
 
@@ -195,20 +195,24 @@ class SshTransport:
                 raise TransportError("interrupted", "interrupted while connecting", host=endpoint.host) from None
             if not isinstance(error, Exception) or isinstance(error, TransportError | KeyShown):
                 raise
-            if proxy_socket and (proxy_errors := proxy_socket.last_words(1.0)) is not None:
-                raise _dropped(endpoint, proxy_errors) from None
-            raise explain(error, endpoint, silent=protocol is not None and protocol.wire.gave_up) from None
+            if proxy_socket and (proxy_errors := proxy_socket.wait_for_errors(1.0)) is not None:
+                raise _make_proxy_command_error(endpoint, proxy_errors) from None
+            raise explain_connection_error(
+                error, endpoint, silent=protocol is not None and protocol.wire.gave_up
+            ) from None
 
         connection.transport.wire.relax()
         return connection
 
-    def _bastion(self, endpoint: SshEndpoint, jump: SshEndpoint, check_key: HostKeyCheck) -> FabricConnection:
+    def _connect_to_bastion(
+        self, endpoint: SshEndpoint, jump: SshEndpoint, check_key: HostKeyCheck
+    ) -> FabricConnection:
         """Return the connection to the bastion `jump`, which all hosts behind it share.
 
         The first thread that needs it connects, and the others wait for its result. If it fails, they all raise
         BastionError. A failed or lost connection is opened anew by the next caller.
         """
-        key = _identity(jump)
+        key = _make_bastion_key(jump)
         with self._lock:
             future = self._bastions.get(key)
             must_connect = future is None or (future.done() and not future.result().is_connected)
@@ -217,7 +221,7 @@ class SshTransport:
 
         if must_connect:
             try:
-                future.set_result(self._open(jump, check_key))
+                future.set_result(self._open_connection(jump, check_key))
             except BaseException as error:
                 with self._lock:
                     del self._bastions[key]
@@ -231,14 +235,14 @@ class SshTransport:
             ) from None
 
 
-def _carried(endpoint: SshEndpoint, command: str) -> Carried:
+def _start_proxy_command(endpoint: SshEndpoint, command: str) -> ProxyCommandSocket:
     try:
-        return Carried(command)
+        return ProxyCommandSocket(command)
     except OSError as error:
-        raise _dropped(endpoint, f"your shell cannot be started: {error.strerror}") from None
+        raise _make_proxy_command_error(endpoint, f"your shell cannot be started: {error.strerror}") from None
 
 
-def _dropped(endpoint: SshEndpoint, reason: str) -> TransportError:
+def _make_proxy_command_error(endpoint: SshEndpoint, reason: str) -> TransportError:
     return TransportError(
         "proxy-command",
         f"the ProxyCommand for {endpoint.address} port {endpoint.port} ended: {reason or 'no reason was given'}",
@@ -247,7 +251,7 @@ def _dropped(endpoint: SshEndpoint, reason: str) -> TransportError:
     )
 
 
-def _identity(endpoint: SshEndpoint | None) -> tuple[Any, ...]:
+def _make_bastion_key(endpoint: SshEndpoint | None) -> tuple[Any, ...]:
     """Return a dictionary key that identifies a bastion by the addresses, users and keys of the whole route to it."""
     if endpoint is None:
         return ()
@@ -257,7 +261,7 @@ def _identity(endpoint: SshEndpoint | None) -> tuple[Any, ...]:
         endpoint.user,
         endpoint.identities,
         endpoint.proxy_command,
-        *_identity(endpoint.jump),
+        *_make_bastion_key(endpoint.jump),
     )
 
 
@@ -299,20 +303,20 @@ class SshConnection:
         `transport.Connection`.
         """
         if self._shell and ends_itself(program):
-            with self._watched(timeout):
+            with self._handle_session_errors(timeout):
                 self._shell.resume(time.monotonic() + timeout)
                 self._shell.on_output = (attempt := ProgramRun(program, on_line)).feed
                 status = attempt.run_in(self._shell)
                 if attempt.has_begun:
-                    return self._completed(attempt, self._shell, status)
+                    return self._finish_program(attempt, self._shell, status)
             # The host has ended the idle session, and the program has not run.
 
         attempt = ProgramRun(program, on_line)
-        with self._watched(timeout):
-            session = self._start(PROGRAMS if ends_itself(program) else ONE_PROGRAM, attempt.feed, timeout)
-            return self._completed(attempt, session, attempt.run_in(session))
+        with self._handle_session_errors(timeout):
+            session = self._start_root_session(PROGRAMS if ends_itself(program) else ONE_PROGRAM, attempt.feed, timeout)
+            return self._finish_program(attempt, session, attempt.run_in(session))
 
-    def _completed(self, attempt: ProgramRun, session: CommandSession, status: int) -> Completed:
+    def _finish_program(self, attempt: ProgramRun, session: CommandSession, status: int) -> Completed:
         """Return a program's result, and close its session unless it can be reused.
 
         Raise TransportError if the program never began, or if root's shell was killed.
@@ -320,7 +324,7 @@ class SshConnection:
         if not attempt.shell_remains:
             self.log_out()
         if not attempt.has_begun:
-            raise no_program(self._host, attempt.words, session.errors)
+            raise explain_unstarted_program(self._host, attempt.words, session.errors)
         if status == -1:
             raise TransportError(
                 "shell",
@@ -343,8 +347,8 @@ class SshConnection:
         size = source.seek(0, os.SEEK_END) - start
         source.seek(start)
 
-        with self._watched(timeout):
-            session = self._start(put_script(path, size), lambda data: None, timeout)
+        with self._handle_session_errors(timeout):
+            session = self._start_root_session(make_put_script(path, size), lambda data: None, timeout)
             while (data := source.read(CHUNK * 8)) and session.send(data):
                 session.pump()
             session.end_input()
@@ -363,24 +367,24 @@ class SshConnection:
         """Yield the output of a script; see `transport.Connection`."""
         arrived: deque[bytes] = deque()
         greeting = Greeting(arrived.append)
-        with self._watched(math.inf):
-            session = self._start(f"{greeting.command}; {script}", greeting.feed, math.inf, is_bulk=True)
+        with self._handle_session_errors(math.inf):
+            session = self._start_root_session(f"{greeting.command}; {script}", greeting.feed, math.inf, is_bulk=True)
             session.end_input()
             yield from Pipe(session, arrived, nullcontext).rest()
-            return self._ended(greeting, session, session.finish())
+            return self._finish_script(greeting, session, session.finish())
 
     def upload(self, script: str, chunks: Iterable[bytes]) -> Completed:
         """Run a script with `chunks` as its standard input; see `transport.Connection`."""
         greeting = Greeting(lambda data: None)
-        with self._watched(math.inf):
-            session = self._start(f"{greeting.command}; {script}", greeting.feed, math.inf)
+        with self._handle_session_errors(math.inf):
+            session = self._start_root_session(f"{greeting.command}; {script}", greeting.feed, math.inf)
             for chunk in chunks:
-                session.excuse_silence()
+                session.reset_silence_timer()
                 if not session.send(chunk):
                     break
             session.end_input()
-            session.excuse_silence()
-            return self._ended(greeting, session, session.finish())
+            session.reset_silence_timer()
+            return self._finish_script(greeting, session, session.finish())
 
     def pipe(self, script: str) -> Pipe:
         """Start a sh script as root, and return its streams. It has no time limit, and lasts until this connection's
@@ -388,18 +392,18 @@ class SshConnection:
         """
         arrived: deque[bytes] = deque()
         greeting = Greeting(arrived.append)
-        with self._watched(math.inf):
-            session = self._start(f"{greeting.command}; {script}", greeting.feed, math.inf, is_bulk=True)
-        return Pipe(session, arrived, lambda: self._watched(math.inf))
+        with self._handle_session_errors(math.inf):
+            session = self._start_root_session(f"{greeting.command}; {script}", greeting.feed, math.inf, is_bulk=True)
+        return Pipe(session, arrived, lambda: self._handle_session_errors(math.inf))
 
-    def _ended(self, greeting: Greeting, session: CommandSession, status: int) -> Completed:
+    def _finish_script(self, greeting: Greeting, session: CommandSession, status: int) -> Completed:
         """Close a script's session, and return its result. Raise TransportError if the script never began."""
         self.log_out()
         if not greeting.over:
-            raise no_program(self._host, greeting.words, session.errors)
+            raise explain_unstarted_program(self._host, greeting.words, session.errors)
         return Completed(status, session.errors)
 
-    def channel(self, address: str, port: int) -> Channel:
+    def open_tcp_channel(self, address: str, port: int) -> Channel:
         """Return a channel with a TCP connection from the host to an address and port.
 
         Raise Paramiko's ChannelException if the host cannot connect, and ConnectionLost if the host itself is gone.
@@ -420,18 +424,18 @@ class SshConnection:
     def close(self) -> None:
         self._transport.release(self._connection)
 
-    def _start(
+    def _start_root_session(
         self, script: str, on_output: Callable[[bytes], None], timeout: float, *, is_bulk: bool = False
     ) -> CommandSession:
         """Close the previous session, and return a new one in which root runs a script."""
         self.log_out()
         root = Root(self._host, script, on_output)
-        self._shell = self._begin(root, time.monotonic() + timeout, is_bulk)
+        self._shell = self._open_session(root, time.monotonic() + timeout, is_bulk)
         root.enter(self._shell, self._transport.prompts, lambda: self._transport.interrupted)
         return self._shell
 
     @contextmanager
-    def _watched(self, timeout: float) -> Iterator[None]:
+    def _handle_session_errors(self, timeout: float) -> Iterator[None]:
         """Close the session if the `with` block fails, and turn the session's exceptions into TransportErrors."""
         try:
             try:
@@ -440,7 +444,7 @@ class SshConnection:
                 self.log_out()
                 raise
         except (DeadlineExceeded, ConnectionLost) as error:
-            raise self._failure(error, timeout) from None
+            raise self._make_session_error(error, timeout) from None
         except SessionRefused as error:
             raise TransportError(
                 "no-shell",
@@ -449,13 +453,13 @@ class SshConnection:
                 fix="allow sessions in sshd_config on the host (MaxSessions)",
             ) from None
 
-    def _begin(self, root: Root, deadline: float, is_bulk: bool) -> CommandSession:
+    def _open_session(self, root: Root, deadline: float, is_bulk: bool) -> CommandSession:
         """Open a session that runs `root.command`, retrying if the server refuses.
 
         With `MaxSessions 1`, the server needs a moment to end the previous session. If a program still holds that
         session, only a new connection helps.
         """
-        for delay in PATIENCE:
+        for delay in SESSION_RETRY_DELAYS:
             try:
                 return CommandSession(
                     self._connection.transport, root.command, root.on_output, deadline, is_bulk=is_bulk
@@ -467,7 +471,7 @@ class SshConnection:
         self._transport.release(old_connection)
         return CommandSession(self._connection.transport, root.command, root.on_output, deadline, is_bulk=is_bulk)
 
-    def _failure(self, error: Exception, timeout: float) -> TransportError:
+    def _make_session_error(self, error: Exception, timeout: float) -> TransportError:
         """Return the TransportError for a session that was interrupted, timed out, or lost its connection."""
         if self._transport.interrupted:
             return TransportError("interrupted", "interrupted while it was running", host=self._host.name)
@@ -495,10 +499,10 @@ class OnlyKey(SshTransport):
         super().__init__(cluster)
         self._keyring = OneKey(ClusterState(cluster.state_dir).operator_key, key)
 
-    def _open(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
+    def _open_connection(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
         if endpoint.bastion:
-            return super()._open(endpoint, check)
-        return self._attempt(replace(endpoint, password=None), check, LoginHistory())
+            return super()._open_connection(endpoint, check)
+        return self._attempt_login(replace(endpoint, password=None), check, LoginHistory())
 
 
 class WithoutOperatorKey(SshTransport):

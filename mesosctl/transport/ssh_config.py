@@ -90,15 +90,15 @@ class Condition:
     patterns: tuple[str, ...]
     negated: bool = False
 
-    def holds(self, name: str, values: Mapping[str, list[str]]) -> bool:
+    def applies_to(self, name: str, values: Mapping[str, list[str]]) -> bool:
         """Return whether the criterion matches the server `name`, given the settings found so far."""
         if self.criterion == "name":
             return matches(name, self.patterns)
         subject = {
-            "host": _expand(values.get("hostname", [name])[0], {"h": name}).lower(),
+            "host": _expand_tokens(values.get("hostname", [name])[0], {"h": name}).lower(),
             "originalhost": name.lower(),
-            "user": values.get("user", [_me().pw_name])[0],
-            "localuser": _me().pw_name,
+            "user": values.get("user", [_get_local_user().pw_name])[0],
+            "localuser": _get_local_user().pw_name,
         }[self.criterion]
         return matches(subject, self.patterns) is not self.negated
 
@@ -113,7 +113,7 @@ class Line:
 
 
 @dataclass(slots=True)
-class Beyond:
+class OpenSshOnlyLine:
     """The first line that only OpenSSH itself can evaluate. Its fields are empty if there is no such line."""
 
     where: str = ""
@@ -126,7 +126,7 @@ class SshConfiguration:
 
     file: Path
     lines: list[Line] = field(default_factory=list)
-    beyond: Beyond = field(default_factory=Beyond)
+    beyond: OpenSshOnlyLine = field(default_factory=OpenSshOnlyLine)
     beside: str = ""
     """The location of the first Include whose file was found only in a folder where OpenSSH would not look, or ""."""
     by_user: bool = False
@@ -138,11 +138,11 @@ class SshConfiguration:
     def __post_init__(self) -> None:
         """Read the configuration, and raise MesosctlError if that fails."""
         try:
-            self._read(self.file, (), 0)
+            self._read_file(self.file, (), 0)
         except (OSError, UnicodeDecodeError, Unreadable) as error:
-            raise _unreadable(self.file, str(error)) from None
+            raise _make_unreadable_error(self.file, str(error)) from None
 
-    def settings(self, name: str, *, user: str | None = None, port: int | None = None, host: str = "") -> Settings:
+    def find_settings(self, name: str, *, user: str | None = None, port: int | None = None, host: str = "") -> Settings:
         """Return the settings for the server `name`, or raise MesosctlError.
 
         `user` and `port` override the configuration, as `ssh -l` and `ssh -p` do. `host` is the name to use in errors.
@@ -150,11 +150,11 @@ class SshConfiguration:
         try:
             if not self.beyond.directive:
                 return self._evaluate(name, user, port)
-            return self._asked_once(name, user, port, host or name)
+            return self._ask_openssh_once(name, user, port, host or name)
         except Unreadable as error:
-            raise _unreadable(self.file, f"for {name}: {error}") from None
+            raise _make_unreadable_error(self.file, f"for {name}: {error}") from None
 
-    def _asked_once(self, name: str, user: str | None, port: int | None, host: str) -> Settings:
+    def _ask_openssh_once(self, name: str, user: str | None, port: int | None, host: str) -> Settings:
         """Return the settings that `ssh -G` reports. It runs only once for each server, however many threads ask."""
         # Imported here, because most configurations need neither this module nor `subprocess`.
         from concurrent.futures import Future
@@ -168,7 +168,7 @@ class SshConfiguration:
 
         if is_first_caller:
             try:
-                future.set_result(self._ask(name, user, port, host))
+                future.set_result(self._ask_openssh(name, user, port, host))
             except BaseException as error:
                 future.set_exception(error)
         return future.result()
@@ -183,7 +183,7 @@ class SshConfiguration:
             it.
             """
             if id(condition) not in results:
-                results[id(condition)] = condition.holds(name, values)
+                results[id(condition)] = condition.applies_to(name, values)
             return results[id(condition)]
 
         for line in self.lines:
@@ -197,17 +197,17 @@ class SshConfiguration:
                     values.setdefault("proxyjump", ["none"])
                     values.setdefault("proxycommand", ["none"])
 
-        hostname = _expand(values.get("hostname", [name])[0], {"h": name}).lower()
-        return self._settings(values | {"hostname": [hostname]}, name, port)
+        hostname = _expand_tokens(values.get("hostname", [name])[0], {"h": name}).lower()
+        return self._build_settings(values | {"hostname": [hostname]}, name, port)
 
-    def _settings(self, configured: Mapping[str, list[str]], name: str, port: int | None) -> Settings:
+    def _build_settings(self, configured: Mapping[str, list[str]], name: str, port: int | None) -> Settings:
         """Convert the raw values in `configured` to `Settings`, expanding tokens, variables and `~`."""
 
-        def first(keyword: str) -> str | None:
+        def get_value(keyword: str) -> str | None:
             value = configured.get(keyword, ["none"])[0]
             return None if value.lower() == "none" else value
 
-        local_user = _me()
+        local_user = _get_local_user()
         hostname, user = configured["hostname"][0], configured["user"][0] if "user" in configured else None
         port_number = port or int(configured.get("port", ["0"])[0]) or None
         tokens = {"h": hostname, "n": name, "p": str(port_number or Ssh().port), "r": user or Ssh().user}
@@ -215,45 +215,45 @@ class SshConfiguration:
             "d": local_user.pw_dir,
             "u": local_user.pw_name,
             "i": str(local_user.pw_uid),
-            "k": first("hostkeyalias") or name,
+            "k": get_value("hostkeyalias") or name,
         }
         local_tokens |= {"L": socket.gethostname().partition(".")[0], "l": socket.gethostname()}
 
-        def paths(values: Iterable[str]) -> tuple[Path, ...]:
-            texts = [_environment(value) for value in values if value.lower() != "none"]
+        def expand_paths(values: Iterable[str]) -> tuple[Path, ...]:
+            texts = [_expand_variables(value) for value in values if value.lower() != "none"]
             return tuple(
-                dict.fromkeys(Path(_expand(text, tokens | local_tokens)).expanduser() for text in texts if text)
+                dict.fromkeys(Path(_expand_tokens(text, tokens | local_tokens)).expanduser() for text in texts if text)
             )
 
         known_hosts: list[Path] = []
-        for value in (word for keyword in KNOWN_HOSTS for word in _words(first(keyword) or "")):
+        for value in (word for keyword in KNOWN_HOSTS for word in _split_words(get_value(keyword) or "")):
             # Skip a file with an unsupported token such as %C. The other sources of host keys still apply.
             with suppress(Unreadable):
-                known_hosts += paths([value])
+                known_hosts += expand_paths([value])
 
-        command, jump = first("proxycommand"), first("proxyjump")
-        if command and first("proxyusefdpass") == "yes":
+        command, jump = get_value("proxycommand"), get_value("proxyjump")
+        if command and get_value("proxyusefdpass") == "yes":
             raise Unreadable("ProxyUseFdpass is not supported: use a ProxyCommand that carries the connection itself")
 
-        agent = _variable(configured.get("identityagent", ["SSH_AUTH_SOCK"])[0])
+        agent = _expand_agent_variable(configured.get("identityagent", ["SSH_AUTH_SOCK"])[0])
         return Settings(
             hostname=hostname,
             user=user,
             port=port_number,
-            identity_files=paths(configured.get("identityfile", ())),
-            certificate_files=paths(configured.get("certificatefile", ())),
-            identity_agent=None if agent == "SSH_AUTH_SOCK" else next(iter(paths([agent])), NO_AGENT),
-            proxy_jump=jump and _expand(jump, tokens),
-            proxy_command=command and _expand(command, tokens),
-            host_key_alias=first("hostkeyalias"),
+            identity_files=expand_paths(configured.get("identityfile", ())),
+            certificate_files=expand_paths(configured.get("certificatefile", ())),
+            identity_agent=None if agent == "SSH_AUTH_SOCK" else next(iter(expand_paths([agent])), NO_AGENT),
+            proxy_jump=jump and _expand_tokens(jump, tokens),
+            proxy_command=command and _expand_tokens(command, tokens),
+            host_key_alias=get_value("hostkeyalias"),
             known_hosts_files=tuple(known_hosts),
         )
 
-    def _written(self, keyword: str) -> list[str]:
+    def _list_values(self, keyword: str) -> list[str]:
         """Return all values that the configuration has for a setting, for any server."""
         return [line.value for line in self.lines if line.keyword == keyword]
 
-    def _ask(self, name: str, user: str | None, port: int | None, host: str) -> Settings:
+    def _ask_openssh(self, name: str, user: str | None, port: int | None, host: str) -> Settings:
         """Run `ssh -G`, and return the settings that it prints for a server."""
         import subprocess
 
@@ -292,30 +292,30 @@ class SshConfiguration:
             ) from None
 
         if result.returncode != 0:
-            raise self._refused(result.stderr.splitlines(), name, host)
-        return self._settings(self._configured(result.stdout, user), name, port)
+            raise self._explain_openssh_failure(result.stderr.splitlines(), name, host)
+        return self._build_settings(self._parse_openssh_output(result.stdout, user), name, port)
 
-    def _configured(self, output: str, user: str | None) -> dict[str, list[str]]:
+    def _parse_openssh_output(self, output: str, user: str | None) -> dict[str, list[str]]:
         """Return the values that `ssh -G` has printed, without OpenSSH's own defaults for keys, known hosts and the
         user.
         """
         configured: dict[str, list[str]] = {}
         # OpenSSH prints its default keys if the configuration sets none.
-        configured_keys = self._written("identityfile")
+        configured_keys = self._list_values("identityfile")
         for keyword, _, value in (line.partition(" ") for line in output.splitlines()):
-            if keyword in KNOWN_HOSTS and not self._written(keyword):
+            if keyword in KNOWN_HOSTS and not self._list_values(keyword):
                 continue
             is_default_key = keyword == "identityfile" and value not in configured_keys
             if keyword in SINGLE | LISTS and not is_default_key:
                 configured.setdefault(keyword, []).append(value)
 
         # OpenSSH prints the local user if the configuration sets none.
-        is_local_user = not user and configured["user"] == [_me().pw_name]
-        if is_local_user and configured["user"][0] not in self._written("user"):
+        is_local_user = not user and configured["user"] == [_get_local_user().pw_name]
+        if is_local_user and configured["user"][0] not in self._list_values("user"):
             del configured["user"]
         return configured
 
-    def _refused(self, error_lines: list[str], name: str, host: str) -> MesosctlError:
+    def _explain_openssh_failure(self, error_lines: list[str], name: str, host: str) -> MesosctlError:
         """Return the error for a failed `ssh -G`.
 
         If OpenSSH rejects the file itself, the error concerns all hosts. Otherwise it is a TransportError for this
@@ -323,7 +323,7 @@ class SshConfiguration:
         """
         reasons = [line for line in error_lines if ": terminating, " not in line]
         if len(reasons) < len(error_lines):
-            return _unreadable(self.file, f"ssh refuses it: {'; '.join(reasons)}")
+            return _make_unreadable_error(self.file, f"ssh refuses it: {'; '.join(reasons)}")
         return TransportError(
             "ssh-config",
             f"OpenSSH finds no settings for {name}: {'; '.join(reasons) or 'no reason was given'}",
@@ -331,7 +331,7 @@ class SshConfiguration:
             fix=f"`ssh -F {self.file} -G {name}` shows the error; correct the file, or ssh.config in the inventory",
         )
 
-    def _read(self, file: Path, outer: tuple[Condition, ...], depth: int) -> None:
+    def _read_file(self, file: Path, outer: tuple[Condition, ...], depth: int) -> None:
         """Parse a file and the files that it includes, and append their settings to `lines`.
 
         `outer` holds the conditions of the block that includes this file. Its settings apply only if those match.
@@ -343,41 +343,43 @@ class SshConfiguration:
         for number, text in enumerate(file.read_text(encoding="utf-8").splitlines(), 1):
             if text in OLD_BLOCK:
                 in_old_block = text == OLD_BLOCK[0]
-            keyword, value = _split(text)
+            keyword, value = _split_keyword(text)
             if not keyword or (in_old_block and keyword == "identityfile"):
                 continue
 
             where = f"{file} line {number}"
             try:
-                words = [value] if keyword == "proxycommand" else _words(value)
+                words = [value] if keyword == "proxycommand" else _split_words(value)
                 if not words or not words[0]:
                     raise Unreadable(f"{keyword} has no value")
                 if keyword == "host":
                     conditions = (*outer, Condition("name", tuple(words)))
                 elif keyword == "match":
-                    conditions = (*outer, *self._match(" ".join(words), where))
+                    conditions = (*outer, *self._parse_match(" ".join(words), where))
                 elif keyword == "include":
-                    for name in self._included(words, file, where):
-                        self._read(name, conditions, depth + 1)
+                    for name in self._find_included_files(words, file, where):
+                        self._read_file(name, conditions, depth + 1)
                 else:
-                    self._note(conditions, keyword, value, words, where)
+                    self._add_setting(conditions, keyword, value, words, where)
             except BadLine:
                 raise
             except Unreadable as error:
                 raise BadLine(f"{where}: {error}") from None
 
-    def _note(self, conditions: tuple[Condition, ...], keyword: str, value: str, words: list[str], where: str) -> None:
+    def _add_setting(
+        self, conditions: tuple[Condition, ...], keyword: str, value: str, words: list[str], where: str
+    ) -> None:
         """Keep a setting if mesosctl uses it. `words` is its `value`, split into words."""
         if keyword == "canonicalizehostname" and words[0].lower() not in ("no", "false"):
-            self._leave(where, "CanonicalizeHostname")
+            self._defer_to_openssh(where, "CanonicalizeHostname")
         elif keyword in KNOWN_HOSTS:
             self.lines.append(Line(conditions, keyword, value))
         elif keyword in SINGLE | LISTS:
             if len(words) > 1:
                 raise Unreadable(f"{keyword} has more than one value")
-            self.lines.append(Line(conditions, keyword, _port(words[0]) if keyword == "port" else words[0]))
+            self.lines.append(Line(conditions, keyword, _parse_port(words[0]) if keyword == "port" else words[0]))
 
-    def _match(self, text: str, where: str) -> Iterator[Condition]:
+    def _parse_match(self, text: str, where: str) -> Iterator[Condition]:
         """Yield the conditions of a `Match` line, stopping at the first criterion that only OpenSSH can evaluate."""
         words = [word for word in re.split(r"[\s=]+", text) if word]
         self.by_user = self.by_user or bool({"user", "!user"} & set(map(str.lower, words)))
@@ -388,7 +390,7 @@ class SshConfiguration:
             if criterion == "all":
                 continue
             if name not in CRITERIA:
-                self._leave(where, f"`Match {name}`")
+                self._defer_to_openssh(where, f"`Match {name}`")
                 # The rest of the line is left to OpenSSH.
                 return
 
@@ -400,11 +402,11 @@ class SshConfiguration:
                 patterns = [pattern.lower() for pattern in patterns]
             yield Condition(name, tuple(patterns), negated=criterion.startswith("!"))
 
-    def _included(self, patterns: list[str], file: Path, where: str) -> Iterator[Path]:
+    def _find_included_files(self, patterns: list[str], file: Path, where: str) -> Iterator[Path]:
         """Yield the files of an Include. A relative path is looked up in ~/.ssh, and then in the folder of `file`."""
-        openssh_folder = Path(_me().pw_dir, ".ssh")
+        openssh_folder = Path(_get_local_user().pw_dir, ".ssh")
         for pattern in patterns:
-            expanded = os.path.expanduser(_environment(pattern))
+            expanded = os.path.expanduser(_expand_variables(pattern))
             for folder in (Path("~/.ssh").expanduser(), file.parent):
                 if names := sorted(glob.glob(os.path.join(folder, expanded))):
                     if not os.path.isabs(expanded) and folder != openssh_folder:
@@ -412,14 +414,14 @@ class SshConfiguration:
                     yield from map(Path, names)
                     break
 
-    def _leave(self, where: str, directive: str) -> None:
+    def _defer_to_openssh(self, where: str, directive: str) -> None:
         """Record that this line needs `ssh -G`, unless an earlier line already does."""
         if not self.beyond.directive:
-            self.beyond = Beyond(where, directive)
+            self.beyond = OpenSshOnlyLine(where, directive)
 
 
 @functools.cache
-def _me() -> pwd.struct_passwd:
+def _get_local_user() -> pwd.struct_passwd:
     """Return the account that runs mesosctl, or raise Unreadable. It is cached, because the lookup may be slow."""
     try:
         return pwd.getpwuid(os.getuid())
@@ -427,7 +429,7 @@ def _me() -> pwd.struct_passwd:
         raise Unreadable(f"this machine has no user with the id {os.getuid()}") from None
 
 
-def _unreadable(file: Path, why: str) -> MesosctlError:
+def _make_unreadable_error(file: Path, why: str) -> MesosctlError:
     return MesosctlError(
         f"cannot be read as an OpenSSH client configuration: {why}",
         where=str(file),
@@ -435,13 +437,13 @@ def _unreadable(file: Path, why: str) -> MesosctlError:
     )
 
 
-def _split(line: str) -> tuple[str, str]:
+def _split_keyword(line: str) -> tuple[str, str]:
     """Return a line's keyword, in lower case, and the rest of the line. One `=` may separate them."""
     match = re.match(r"""\s*([^\s="#]+)(?:\s*=\s*|\s+|(?=")|$)(.*)""", line)
     return (match[1].lower(), match[2].rstrip()) if match else ("", "")
 
 
-def _words(text: str) -> list[str]:
+def _split_words(text: str) -> list[str]:
     """Return the arguments of a line, up to a comment. Spaces and `#` inside quotes are part of the argument."""
     words: list[str] = []
     rest = text.lstrip()
@@ -456,7 +458,7 @@ def _words(text: str) -> list[str]:
     return words
 
 
-def _port(text: str) -> str:
+def _parse_port(text: str) -> str:
     """Return the number of a port, as text. The port may be given as the name of a service."""
     try:
         number = int(text) if text.isdecimal() else socket.getservbyname(text, "tcp")
@@ -467,7 +469,7 @@ def _port(text: str) -> str:
     return str(number)
 
 
-def _expand(text: str, tokens: Mapping[str, str]) -> str:
+def _expand_tokens(text: str, tokens: Mapping[str, str]) -> str:
     """Replace the tokens of ssh_config(5): `%h`, `%%` …"""
 
     def token(match: re.Match[str]) -> str:
@@ -480,7 +482,7 @@ def _expand(text: str, tokens: Mapping[str, str]) -> str:
     return re.sub(r"%(.?)", token, text)
 
 
-def _environment(text: str) -> str:
+def _expand_variables(text: str) -> str:
     """Replace each `${NAME}` with that environment variable. If one is not set, return "", so that the setting is
     ignored.
     """
@@ -490,7 +492,7 @@ def _environment(text: str) -> str:
     return re.sub(r"\$\{([^}]*)\}", lambda match: os.environ[match[1]], text)
 
 
-def _variable(agent: str) -> str:
+def _expand_agent_variable(agent: str) -> str:
     """Return the value of IdentityAgent with a `$NAME` replaced, or "none" if that environment variable is not set."""
     is_variable = agent.startswith("$") and not agent.startswith("${")
     return os.environ.get(agent[1:], "none") if is_variable else agent

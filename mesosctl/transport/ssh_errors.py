@@ -47,11 +47,11 @@ The first one that matches is used.
 """
 
 
-def login_refused(host: Host, *output: str) -> TransportError:
+def explain_missing_shell(host: Host, *output: str) -> TransportError:
     """Return the error for a login that succeeded but gave no shell. `output` is what the host printed instead."""
-    user, message = host.ssh.user, _one_line(" ".join(output))
+    user, message = host.ssh.user, _shorten_to_one_line(" ".join(output))
     what = f"{user} can log in, but gets no shell"
-    return _known_reason(host.name, user, message, what) or TransportError(
+    return _match_known_reason(host.name, user, message, what) or TransportError(
         "no-shell",
         f"{what}; the host says" + (f": {message}" if message else " nothing"),
         host=host.name,
@@ -60,14 +60,14 @@ def login_refused(host: Host, *output: str) -> TransportError:
     )
 
 
-def no_program(host: Host, *output: str) -> TransportError:
+def explain_unstarted_program(host: Host, *output: str) -> TransportError:
     """Return the error for a program whose `sh` did not start. `output` is what the host printed instead.
 
     If sudo is used, root's shell has already started by then, so the login is not at fault.
     """
     if not host.ssh.sudo:
-        return login_refused(host, *output)
-    message = _one_line(" ".join(output))
+        return explain_missing_shell(host, *output)
+    message = _shorten_to_one_line(" ".join(output))
     return TransportError(
         "sudo-refused",
         "sudo starts a shell as root, but that shell cannot start programs" + (f": {message}" if message else ""),
@@ -76,14 +76,14 @@ def no_program(host: Host, *output: str) -> TransportError:
     )
 
 
-def host_refused(endpoint: SshEndpoint, banner: str) -> TransportError:
+def explain_disconnect(endpoint: SshEndpoint, banner: str) -> TransportError:
     """Return the error for a server that disconnected during login without giving a reason.
 
     That happens if the key was accepted, but the account may not log in. `banner` is what the server printed.
     """
-    user, message = endpoint.user, _one_line(banner)
+    user, message = endpoint.user, _shorten_to_one_line(banner)
     what = f"{endpoint.address} port {endpoint.port} disconnected {user}"
-    return _known_reason(endpoint.host, user, message, what) or TransportError(
+    return _match_known_reason(endpoint.host, user, message, what) or TransportError(
         "logins-closed",
         what + (f"; the host says: {message}" if message else " without a reason"),
         host=endpoint.host,
@@ -92,21 +92,21 @@ def host_refused(endpoint: SshEndpoint, banner: str) -> TransportError:
     )
 
 
-def _known_reason(host: str, user: str, message: str, what: str) -> TransportError | None:
+def _match_known_reason(host: str, user: str, message: str, what: str) -> TransportError | None:
     """Return the error for a host's message that matches one of `SIGNS`, or None."""
     for cause, pattern, fix in SIGNS:
         if match := re.search(pattern, message, re.IGNORECASE):
             required_user = match[1] if cause == "wrong-user" else ""
             return TransportError(
                 cause,
-                f"{what}; the host says: {_one_line(message)}",
+                f"{what}; the host says: {_shorten_to_one_line(message)}",
                 host=host,
                 fix=fix.format(user=user, found=required_user),
             )
     return None
 
 
-def _one_line(text: str) -> str:
+def _shorten_to_one_line(text: str) -> str:
     """Join a text into one line. Of a long text only the end is kept, because it often begins with a company's
     banner.
     """
@@ -114,50 +114,54 @@ def _one_line(text: str) -> str:
     return line if len(line) <= SHOWN else f"… {line[-SHOWN:]}"
 
 
-def explain(error: Exception, endpoint: SshEndpoint, *, silent: bool) -> TransportError:
+def explain_connection_error(error: Exception, endpoint: SshEndpoint, *, silent: bool) -> TransportError:
     """Return the TransportError for an exception that occurred while a connection was being opened.
 
     `silent` tells whether the server sent nothing for longer than a login may take.
     """
     where = f"{endpoint.address} port {endpoint.port}"
 
-    def cause(name: str, what: str, fix: str) -> TransportError:
+    def make_error(name: str, what: str, fix: str) -> TransportError:
         return TransportError(name, f"{where} {what}", host=endpoint.host, fix=fix)
 
     text = str(error) or type(error).__name__
     if isinstance(error, ChannelException):
-        return _forwarding(error, endpoint)
+        return _explain_forwarding_error(error, endpoint)
     if silent or "imeout" in text:
-        return cause(
+        return make_error(
             "timeout",
             f"accepted the connection, but sent nothing for {endpoint.timeout:g} s",
             "is it an SSH server, and is the host overloaded? ssh.connect_timeout sets the limit",
         )
     if isinstance(error, NoCommonAlgorithm):
-        lists = "; ".join(map(_both_offers, error.mismatches))
-        return cause("host-key-unsupported", f"has no algorithm in common with mesosctl. {lists}", _lines(error))
+        lists = "; ".join(map(_describe_mismatch, error.mismatches))
+        return make_error(
+            "host-key-unsupported", f"has no algorithm in common with mesosctl. {lists}", _suggest_sshd_config(error)
+        )
     if isinstance(error, AuthenticationException):
-        return cause(
+        return make_error(
             "authentication",
             f"ended the connection during login of {endpoint.user} ({text})",
             "look at sshd's log on the host",
         )
     if "banner" in text or "protocol version" in text:
-        return cause(
+        return make_error(
             "connection-lost",
             f"closed the connection before the SSH greeting ({text})",
             "is it an SSH server? sshd also does so while too many logins are pending (MaxStartups)",
         )
-    return cause("connection-lost", f"ended the connection during login ({text})", "look at sshd's log on the host")
+    return make_error(
+        "connection-lost", f"ended the connection during login ({text})", "look at sshd's log on the host"
+    )
 
 
-def _both_offers(mismatch: Mismatch) -> str:
+def _describe_mismatch(mismatch: Mismatch) -> str:
     client = ", ".join(name for name in mismatch.client if not name.endswith(CERTIFICATE))
     outdated = " (SHA-1 signatures, no longer accepted)" if set(mismatch.server) <= {"ssh-rsa", "ssh-dss"} else ""
     return f"{mismatch.keyword}: the host offers {', '.join(mismatch.server)}{outdated}, mesosctl offers {client}"
 
 
-def _lines(error: NoCommonAlgorithm) -> str:
+def _suggest_sshd_config(error: NoCommonAlgorithm) -> str:
     """Return advice with the lines for sshd_config that add an algorithm which mesosctl supports.
 
     Each line repeats the server's current algorithms, because sshd reads only the first line of each directive.
@@ -169,7 +173,7 @@ def _lines(error: NoCommonAlgorithm) -> str:
     ) + f"put {' and '.join(lines)} at the top of /etc/ssh/sshd_config on the host, and reload sshd"
 
 
-def _forwarding(error: ChannelException, endpoint: SshEndpoint) -> TransportError:
+def _explain_forwarding_error(error: ChannelException, endpoint: SshEndpoint) -> TransportError:
     """Return the error for a bastion that could not forward the connection, or refused to."""
     assert endpoint.jump is not None
     reason = str(error.text)

@@ -21,10 +21,10 @@ from functools import partial
 
 from mesosctl.model import Host
 from mesosctl.transport import TransportError
-from mesosctl.transport.login import value_of
+from mesosctl.transport.login import get_secret_value
 from mesosctl.transport.prompts import IsInterrupted, Prompts, Purpose, Question, Reply
 from mesosctl.transport.session import CommandSession, ConnectionLost, DeadlineExceeded
-from mesosctl.transport.ssh_errors import login_refused
+from mesosctl.transport.ssh_errors import explain_missing_shell
 
 LIMIT = 60.0
 """Seconds that sudo may take to prompt or to answer."""
@@ -46,7 +46,7 @@ class Greeting:
     def __init__(self, on_output: Callable[[bytes], None]) -> None:
         self._on_output = on_output
         self._nonce = secrets.token_hex(8).encode()
-        self._said = b""
+        self._preamble = b""
         self._echoes = False
         self.over = False
         """Whether the marker line has arrived."""
@@ -61,15 +61,15 @@ class Greeting:
     @property
     def words(self) -> str:
         """The end of the output before the marker; empty if the host only echoes its input."""
-        return "" if self._echoes else self._said.decode("utf-8", "replace").strip()
+        return "" if self._echoes else self._preamble.decode("utf-8", "replace").strip()
 
     def feed(self, data: bytes) -> None:
         if self.over:
             self._on_output(data)
             return
-        self._said, line, rest = (self._said + data).partition(self._nonce + b"-begin\n")
-        self._echoes = self._echoes or self._nonce in self._said
-        self._said = self._said[-KEPT:]
+        self._preamble, line, rest = (self._preamble + data).partition(self._nonce + b"-begin\n")
+        self._echoes = self._echoes or self._nonce in self._preamble
+        self._preamble = self._preamble[-KEPT:]
         if line:
             self.over = True
             if rest:
@@ -86,7 +86,7 @@ class Root:
         """Prepare the command in which root's sh runs `script`. `on_output` is called with the script's output."""
         self._host = host
         self._prompt = f"{secrets.token_hex(8)}-pw"
-        self._answered = 0
+        self._passwords_sent = 0
         self._time_left = 0.0
         """The seconds that remain until the session's deadline. The time that the operator takes to type does not
         count.
@@ -100,7 +100,7 @@ class Root:
             self.on_output = self._shell.feed
             inner = shlex.quote(f"{self._root.command}; {script}")
             script = f"{self._shell.command}; exec sudo -S -H -p {self._prompt} -- sh -c {inner}"
-        self.command = for_any_shell(script)
+        self.command = encode_for_any_shell(script)
 
     def enter(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
         """Answer sudo's password prompt, if there is one, and wait for root's shell. Raise TransportError on
@@ -109,28 +109,28 @@ class Root:
         if not self._host.ssh.sudo:
             return
         self._time_left = session.deadline - time.monotonic()
-        if self._asks(session):
-            self._answer(session, prompts, is_interrupted)
+        if self._wait_for_prompt(session):
+            self._supply_password(session, prompts, is_interrupted)
         if not self._root.over:
-            raise self._refused(session, "sudo refused")
+            raise self._make_refusal(session, "sudo refused")
         session.resume(time.monotonic() + self._time_left)
 
-    def _asks(self, session: CommandSession, password: str = "") -> bool:
+    def _wait_for_prompt(self, session: CommandSession, password: str = "") -> bool:
         """Send `password`, if one is given, and wait for sudo's reaction.
 
         Return True if sudo prompts for a password, and False once root's shell has started or sudo has exited.
         """
         started = time.monotonic()
         session.deadline = started + min(self._time_left, LIMIT)
-        session.excuse_silence()
+        session.reset_silence_timer()
 
         try:
             if password:
-                self._answered += 1
+                self._passwords_sent += 1
                 session.send(password.encode() + b"\n")
 
             while not self._root.over:
-                if session.errors.count(self._prompt) > self._answered:
+                if session.errors.count(self._prompt) > self._passwords_sent:
                     return True
                 if not session.wait():
                     session.finish()
@@ -140,29 +140,29 @@ class Root:
             # If the session's own deadline has passed, this is an ordinary timeout and not the fault of sudo.
             if self._time_left <= LIMIT:
                 raise
-            raise self._refused(session, "sudo did not finish") from None
+            raise self._make_refusal(session, "sudo did not finish") from None
         finally:
             self._time_left -= time.monotonic() - started
 
-    def _accepts(self, session: CommandSession, password: str) -> bool:
+    def _try_password(self, session: CommandSession, password: str) -> bool:
         """Send a password, and return whether sudo accepted it. Raise TransportError if sudo exits for another
         reason.
         """
-        if self._asks(session, password):
+        if self._wait_for_prompt(session, password):
             return False
         if self._root.over or NOT_PERMITTED.search(session.errors):
             return True
-        raise self._refused(session, "sudo refused")
+        raise self._make_refusal(session, "sudo refused")
 
-    def _answer(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
+    def _supply_password(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
         """Give sudo the inventory's password, or else one that the operator types. Raise TransportError if none works.
 
         The login password is tried before the operator is asked. sudo is kept waiting while the operator types, because
         PAM counts an abandoned prompt as a failed login.
         """
         name, ssh = self._host.name, self._host.ssh
-        if password := value_of(ssh.sudo_password):
-            if self._accepts(session, password):
+        if password := get_secret_value(ssh.sudo_password):
+            if self._try_password(session, password):
                 return
             raise TransportError(
                 "sudo-password",
@@ -171,13 +171,13 @@ class Root:
                 fix="correct the secret that ssh.sudo_password refers to",
             )
 
-        reply = prompts.answer(
+        reply = prompts.find_answer(
             Question(Purpose.SUDO, (ssh.user, ssh.password)),
             name,
-            partial(self._accepts, session),
+            partial(self._try_password, session),
             prompt=f"Sudo password of {ssh.user}@{name}",
             is_interrupted=is_interrupted,
-            guess=value_of(ssh.password) or prompts.accepted(Question(Purpose.LOGIN, ssh.user)),
+            guess=get_secret_value(ssh.password) or prompts.get_accepted_answer(Question(Purpose.LOGIN, ssh.user)),
         )
         if is_interrupted():
             raise ConnectionLost("interrupted")
@@ -194,13 +194,13 @@ class Root:
                 what = f"sudo asks for the password of {ssh.user}, and {lack}"
         raise TransportError("sudo-password", what, host=name, fix=GIVE_PASSWORD)
 
-    def _refused(self, session: CommandSession, what: str) -> TransportError:
+    def _make_refusal(self, session: CommandSession, what: str) -> TransportError:
         """Return the error for a session in which root's shell did not start, because either the login or sudo
         failed.
         """
         errors = session.errors.replace(self._prompt, "").strip()
         if not self._shell.over:
-            return login_refused(self._host, self._shell.words, errors)
+            return explain_missing_shell(self._host, self._shell.words, errors)
         fix = f"allow {self._host.ssh.user} to run sh as root in sudoers, or log in as root"
         if "tty" in errors:
             fix = f"sudoers has requiretty: add `Defaults:{self._host.ssh.user} !requiretty`"
@@ -209,7 +209,7 @@ class Root:
         )
 
 
-def for_any_shell(script: str) -> str:
+def encode_for_any_shell(script: str) -> str:
     """Return a command line that makes sh run a script, whichever shell parses that line.
 
     Special characters are written as octal escapes, which `printf` decodes on the host.
@@ -233,7 +233,7 @@ mv -f "$new" {path} && trap - EXIT
 """
 
 
-def put_script(path: str, size: int) -> str:
+def make_put_script(path: str, size: int) -> str:
     """Return a script that writes `size` bytes of its standard input to `path`, with mode 0600.
 
     It writes a temporary file and renames it, so the file appears either complete or not at all.

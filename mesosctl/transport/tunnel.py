@@ -18,7 +18,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.support.addresses import is_loopback
 from mesosctl.transport import NoTunnel, TransportError
-from mesosctl.transport.endpoint import Endpoints, member
+from mesosctl.transport.endpoint import Endpoints, find_cluster_host
 from mesosctl.transport.prompts import current_prompts
 from mesosctl.transport.session import ConnectionLost
 from mesosctl.transport.ssh import BastionError, SshConnection, SshTransport
@@ -45,7 +45,7 @@ class Forwarder:
         if not may_ask:
             self._transport.prompts = current_prompts().without_questions()
         self._connections: dict[str, SshConnection] = {}
-        self._logging_in = {host.name: threading.Lock() for host in cluster.hosts}
+        self._login_locks = {host.name: threading.Lock() for host in cluster.hosts}
         self._failures: dict[str, NoTunnel] = {}
         """Why hosts could not carry a connection when they were last tried."""
 
@@ -54,11 +54,11 @@ class Forwarder:
 
         Raise NoTunnel if no carrier works, and another TransportError if the target does not accept the connection.
         """
-        target = member(self._cluster, host)
+        target = find_cluster_host(self._cluster, host)
         address = target.address if target else host
 
         failures: list[NoTunnel] = []
-        for carrier in self._carriers(target, address):
+        for carrier in self._list_carriers(target, address):
             if not self._is_worth_trying(carrier, failures):
                 continue
             try:
@@ -68,7 +68,7 @@ class Forwarder:
             except TransportError as refusal:
                 if not target or carrier is target:
                     raise
-                return self._after_substitute(target, port, refusal, failures)
+                return self._fall_back_to_target(target, port, refusal, failures)
         raise failures[0]
 
     def dial_from(self, carrier: Host, address: str, port: int) -> socket.socket:
@@ -78,7 +78,7 @@ class Forwarder:
         """
         self._failures.pop(carrier.name, None)
         try:
-            return _socket(self._channel(carrier, address, port))
+            return _wrap_in_socket(self._open_channel(carrier, address, port))
         except ChannelException as error:
             what = f"cannot connect to {address} port {port} ({error.text})"
             if error.code == OPEN_FAILED_CONNECT_FAILED:
@@ -99,9 +99,9 @@ class Forwarder:
         self._failures[carrier.name] = failure
         raise failure
 
-    def connection(self, host: Host) -> SshConnection:
+    def get_connection(self, host: Host) -> SshConnection:
         """Return the SSH connection to a host, logging in on first use. Raise TransportError if that fails."""
-        with self._logging_in[host.name]:
+        with self._login_locks[host.name]:
             if host.name not in self._connections:
                 self._connections[host.name] = self._transport.connect(host)
             return self._connections[host.name]
@@ -109,7 +109,7 @@ class Forwarder:
     def close(self) -> None:
         self._transport.close()
 
-    def _carriers(self, target: Host | None, address: str) -> list[Host]:
+    def _list_carriers(self, target: Host | None, address: str) -> list[Host]:
         """Return the hosts that may carry a connection, the most promising first."""
         # Firewalls admit Marathon's hosts and the masters to the most ports.
         servers = (*self._cluster.with_role(Role.MARATHON), *self._cluster.with_role(Role.MASTER))
@@ -123,7 +123,7 @@ class Forwarder:
         hosts = [*([target] if target else []), *substitutes[:SUBSTITUTES]]
         return sorted(hosts, key=lambda host: host.name in self._failures)
 
-    def _after_substitute(
+    def _fall_back_to_target(
         self, target: Host, port: int, refusal: TransportError, failures: list[NoTunnel]
     ) -> socket.socket:
         """Handle a substitute's failure to connect, by trying the target as the carrier unless this call already has.
@@ -152,40 +152,40 @@ class Forwarder:
             return True
         if any(failure.cause not in HOST_IS_DOWN for failure in failures):
             return False
-        lost_bastions = [self._bastion_of(self._cluster.host(lost.host)) for lost in failures if lost.is_bastions]
-        return not lost_bastions or self._bastion_of(carrier) not in lost_bastions
+        lost_bastions = [self._find_bastion(self._cluster.host(lost.host)) for lost in failures if lost.is_bastions]
+        return not lost_bastions or self._find_bastion(carrier) not in lost_bastions
 
-    def _bastion_of(self, host: Host) -> tuple[str, int] | None:
-        bastion = self._endpoints.of(host).jump
+    def _find_bastion(self, host: Host) -> tuple[str, int] | None:
+        bastion = self._endpoints.resolve(host).jump
         return (bastion.address, bastion.port) if bastion else None
 
-    def _channel(self, carrier: Host, address: str, port: int) -> Channel:
+    def _open_channel(self, carrier: Host, address: str, port: int) -> Channel:
         """Open a forwarding channel on a carrier. Log in again if its connection has ended, as after a reboot."""
         if connection := self._connections.get(carrier.name):
             try:
-                return connection.channel(address, port)
+                return connection.open_tcp_channel(address, port)
             except ConnectionLost:
-                self._forget(carrier, connection)
-        return self.connection(carrier).channel(address, port)
+                self._drop_connection(carrier, connection)
+        return self.get_connection(carrier).open_tcp_channel(address, port)
 
-    def _forget(self, host: Host, lost: SshConnection) -> None:
-        with self._logging_in[host.name]:
+    def _drop_connection(self, host: Host, lost: SshConnection) -> None:
+        with self._login_locks[host.name]:
             if self._connections.get(host.name) is lost:  # another thread may have replaced it
                 del self._connections[host.name]
         lost.close()
 
 
-def _socket(channel: Channel) -> socket.socket:
+def _wrap_in_socket(channel: Channel) -> socket.socket:
     """Return a socket whose data two threads copy to and from the channel. Closing the socket closes the channel."""
     ours, theirs = socket.socketpair()
 
-    def outwards() -> None:
+    def copy_to_channel() -> None:
         with suppress(OSError, SSHException, EOFError):
             while data := theirs.recv(FORWARDED):
                 channel.sendall(data)
             channel.shutdown_write()
 
-    def inwards() -> None:
+    def copy_from_channel() -> None:
         with suppress(OSError, SSHException, EOFError):
             while data := channel.recv(FORWARDED):
                 theirs.sendall(data)
@@ -194,6 +194,6 @@ def _socket(channel: Channel) -> socket.socket:
         with suppress(OSError, SSHException, EOFError):  # the connection may have ended first
             channel.close()
 
-    for copy in (outwards, inwards):
+    for copy in (copy_to_channel, copy_from_channel):
         threading.Thread(target=copy, daemon=True).start()
     return ours

@@ -61,7 +61,7 @@ class Backend(BaseBackend):  # type: ignore[misc]
         result = run_command(
             self._connection,
             self.hostname,
-            _with_encoded_outputs(f"{ENGLISH_MESSAGES}; {text}"),
+            _wrap_with_base64(f"{ENGLISH_MESSAGES}; {text}"),
             lines.append,
             joined=False,
             timeout=COMMAND_SECONDS,
@@ -85,7 +85,7 @@ class Backend(BaseBackend):  # type: ignore[misc]
         return data.decode(self.encoding, errors="replace")
 
 
-def _with_encoded_outputs(command: str) -> str:
+def _wrap_with_base64(command: str) -> str:
     """Return a script that runs `command`, encodes its stdout and its stderr in base64, and exits with its status.
 
     The connection carries lines of text, but testinfra's `file.content` and `stdout_bytes` must be exact. The script

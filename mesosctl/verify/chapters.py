@@ -38,19 +38,19 @@ class Chapter:
         return any(fnmatchcase(test, pattern) for pattern in self.tests)
 
 
-def _require(condition: Callable[[Cluster], object], reason: str) -> Obstacle:
+def _make_obstacle(condition: Callable[[Cluster], object], reason: str) -> Obstacle:
     """Return an `Obstacle` that reports `reason` for a cluster that does not meet `condition`."""
     return lambda cluster: "" if condition(cluster) else reason
 
 
 def _require_role(role: Role) -> Obstacle:
-    return _require(lambda cluster: cluster.with_role(role), f"no host has the role {role}")
+    return _make_obstacle(lambda cluster: cluster.with_role(role), f"no host has the role {role}")
 
 
 def _require_proxy_tool(tool: str) -> tuple[Obstacle, Obstacle]:
     return (
-        _require(lambda cluster: cluster.proxy.configured, "the inventory declares no proxy"),
-        _require(lambda cluster: getattr(cluster.proxy.tools, tool), f"proxy.tools.{tool} is off"),
+        _make_obstacle(lambda cluster: cluster.proxy.configured, "the inventory declares no proxy"),
+        _make_obstacle(lambda cluster: getattr(cluster.proxy.tools, tool), f"proxy.tools.{tool} is off"),
     )
 
 
@@ -60,17 +60,19 @@ def _has_docker_containerizer(cluster: Cluster) -> bool:
 
 _DOCKER = (
     _require_role(Role.AGENT),
-    _require(lambda cluster: cluster.docker.source != "none", "docker.source is none"),
+    _make_obstacle(lambda cluster: cluster.docker.source != "none", "docker.source is none"),
 )
-_MESOS = _require(
+_MESOS = _make_obstacle(
     lambda cluster: cluster.with_role(Role.MASTER) or cluster.with_role(Role.AGENT), "no host is a master or an agent"
 )
-_DOCKER_REPOSITORY = _require(
+_DOCKER_REPOSITORY = _make_obstacle(
     lambda cluster: cluster.docker.source in ("auto", "docker"), "docker.source does not use Docker's repository"
 )
-_DOCKER_CONTAINERIZER = _require(_has_docker_containerizer, "no agent has the containerizer docker")
-_SELINUX = _require(lambda cluster: cluster.selinux is not SelinuxMode.UNMANAGED, "the inventory leaves SELinux alone")
-_SSH_KEYS = _require(
+_DOCKER_CONTAINERIZER = _make_obstacle(_has_docker_containerizer, "no agent has the containerizer docker")
+_SELINUX = _make_obstacle(
+    lambda cluster: cluster.selinux is not SelinuxMode.UNMANAGED, "the inventory leaves SELinux alone"
+)
+_SSH_KEYS = _make_obstacle(
     lambda cluster: cluster.keys.operator_public or cluster.keys.node_public,
     "this machine has none of the cluster's SSH keys; `mesosctl keys push` installs them",
 )

@@ -56,14 +56,14 @@ class Fixtures:
         config.addinivalue_line("markers", f"{MARK}(check): what the test is about")
 
         config.stash[session_fixtures.CLUSTER] = self._cluster
-        config.stash[session_fixtures.ON] = self._on
-        config.stash[session_fixtures.ASK] = self._request
+        config.stash[session_fixtures.ON] = self._connect_to
+        config.stash[session_fixtures.ASK] = self._send_request
         config.pluginmanager.register(session_fixtures)
 
     @pytest.hookimpl(tryfirst=True)  # so that the id of every parametrized case begins with its host
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
         if "node" in metafunc.fixturenames:
-            check = check_of(metafunc.definition)
+            check = get_scope(metafunc.definition)
             nodes = [node for node in self._select_nodes(metafunc) if check.applies(self._cluster, node, self._role)]
             metafunc.parametrize("node", nodes, ids=[node.name for node in nodes])
 
@@ -85,7 +85,7 @@ class Fixtures:
 
     @pytest.fixture
     def host(self, node: Node) -> Host:
-        return self._on(node)
+        return self._connect_to(node)
 
     @pytest.fixture
     def file_comparisons(self) -> Mapping[str, FileComparison]:
@@ -96,17 +96,17 @@ class Fixtures:
 
     def is_wanted(self, item: pytest.Item) -> bool:
         """Return whether a test applies to this cluster and to the selected hosts."""
-        check = check_of(item)
+        check = get_scope(item)
         if check.once:
             return set(self._nodes) == set(self._cluster.hosts) and check.applies(self._cluster, None, self._role)
         # If no host matches, pytest still creates the test once, without a host.
-        return place_of(item) != WHOLE
+        return get_tested_host_name(item) != WHOLE
 
-    def _request(self, node: Node, role: Role, path: str) -> HttpAnswer:
+    def _send_request(self, node: Node, role: Role, path: str) -> HttpAnswer:
         """Implement the fixture `ask`: request `path` from the service that `node` runs for `role`."""
-        return get(self._asking(node), self._cluster, node, role, path, sender=self._place)
+        return get(self._choose_sender(node), self._cluster, node, role, path, sender=self._place)
 
-    def _asking(self, node: Node) -> Host:
+    def _choose_sender(self, node: Node) -> Host:
         """Return the host from which to send an HTTP request to a service on `node`.
 
         In a test of one host, that host sends the request, as its own programs would. In a test of the whole cluster,
@@ -114,15 +114,15 @@ class Fixtures:
         host with ZooKeeper, a master or Marathon), because other hosts must not see the passwords.
         """
         if self._place != WHOLE:
-            return self._on(self._cluster.host(self._place))
+            return self._connect_to(self._cluster.host(self._place))
 
         fallbacks = (host for host in self._cluster.hosts if host.is_server or not self._cluster.vault)
         for candidate in (node, *fallbacks):
             with suppress(TransportError):
-                return self._on(candidate)
-        return self._on(node)
+                return self._connect_to(candidate)
+        return self._connect_to(node)
 
-    def _on(self, node: Node) -> Host:
+    def _connect_to(self, node: Node) -> Host:
         """Return the testinfra host for a node, connecting on first use. Raises TransportError if it is unreachable."""
         if node.name in self._lost:
             raise self._lost[node.name]
@@ -145,7 +145,7 @@ def find_module_hosts(cluster: Cluster, test: pytest.Function) -> Sequence[Node]
     return select_hosts(cluster, [specs] if isinstance(specs, str) else specs, source=f"testinfra_hosts in {test.path}")
 
 
-def check_of(item: pytest.Item) -> Scope:
+def get_scope(item: pytest.Item) -> Scope:
     """Return the scope from a test's `@check`.
 
     A test without that decorator applies to all hosts if it uses `node` or `host`, and otherwise runs once.
@@ -158,7 +158,7 @@ def check_of(item: pytest.Item) -> Scope:
     return scope
 
 
-def place_of(item: pytest.Item) -> str:
+def get_tested_host_name(item: pytest.Item) -> str:
     """Return the name of the host that a test is for, or `WHOLE` if it has none."""
     assert isinstance(item, pytest.Function)
     node = item.callspec.params.get("node") if hasattr(item, "callspec") else None

@@ -15,7 +15,7 @@ from mesosctl.model import Host as Node
 NAMES_AT_ONCE = 50
 
 
-def look_up(host: Host, nodes: Sequence[Node]) -> Iterator[tuple[Node, set[str]]]:
+def resolve_node_names(host: Host, nodes: Sequence[Node]) -> Iterator[tuple[Node, set[str]]]:
     """Yield each node with the addresses to which its name resolves on `host`. The set is empty for an unknown name.
 
     Up to `NAMES_AT_ONCE` names are resolved with one command, to save round trips.

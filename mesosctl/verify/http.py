@@ -44,8 +44,8 @@ def get(
 
     `host` sends the request, and `sender` is its name. With `anonymous`, no credentials are sent.
     """
-    login = None if anonymous else _login(cluster, node, role, sender)
-    return fetch(host, endpoints.url(cluster, node, role), path, login)
+    login = None if anonymous else _choose_login(cluster, node, role, sender)
+    return fetch(host, endpoints.build_service_url(cluster, node, role), path, login)
 
 
 def fetch(host: Host, url: str, path: str, login: Login | None, *, name: str = "") -> HttpAnswer:
@@ -56,35 +56,37 @@ def fetch(host: Host, url: str, path: str, login: Login | None, *, name: str = "
     server = urlsplit(url)
     lines = [f"GET {path} HTTP/1.0", f"Host: {name or server.netloc}"]
     lines += [f"Authorization: {login.header}"] if login else []
-    answer = http.client.HTTPResponse(cast("socket.socket", _Said(_exchange(host, server, [*lines, ""]).encode())))
+    answer = http.client.HTTPResponse(
+        cast("socket.socket", _FakeSocket(_send_raw_request(host, server, [*lines, ""]).encode()))
+    )
     answer.begin()
     return HttpAnswer(answer.status, {name.lower(): value for name, value in answer.getheaders()}, answer.read())
 
 
-def _login(cluster: Cluster, node: Node, role: Role, sender: str) -> Login | None:
+def _choose_login(cluster: Cluster, node: Node, role: Role, sender: str) -> Login | None:
     """Return the credentials with which the host `sender` requests a service, or None if it needs none.
 
     A host that has never had the servers' passwords must not be given them now. It asks masters and Marathon as the
     user that Prometheus uses for metrics.
     """
     if role is Role.AGENT:
-        return endpoints.agent_login(cluster, endpoints.url(cluster, node, role))
+        return endpoints.find_agent_login(cluster, endpoints.build_service_url(cluster, node, role))
 
-    login, vault = endpoints.login(cluster, role), cluster.vault
+    login, vault = endpoints.find_login(cluster, role), cluster.vault
     if login and vault and vault.is_confined(sender):
-        return Login(METRICS, vault.derived_passwords(METRICS)[0])
+        return Login(METRICS, vault.derive_passwords(METRICS)[0])
     return login
 
 
-def anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> list[int]:
+def fetch_anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> list[int]:
     """Send requests (`METHOD path`) without credentials or a body on one connection, and return their status codes."""
     server = urlsplit(url)
     lines = [line for request in requests for line in (f"{request} HTTP/1.1", f"Host: {server.netloc}", "")]
-    answers = _exchange(host, server, [*lines[:-1], "Connection: close", ""])
+    answers = _send_raw_request(host, server, [*lines[:-1], "Connection: close", ""])
     return [int(status) for status in re.findall(r"HTTP/1\.1 (\d{3}) ", answers)]
 
 
-def _exchange(host: Host, server: SplitResult, lines: Sequence[str]) -> str:
+def _send_raw_request(host: Host, server: SplitResult, lines: Sequence[str]) -> str:
     """Send these lines from `host` to the server, and return its raw response. Raises AssertionError if none comes."""
     print_request = f"printf '%s\\r\\n' {' '.join(map(shlex.quote, lines))}"
     if server.scheme == "https":
@@ -98,27 +100,27 @@ def _exchange(host: Host, server: SplitResult, lines: Sequence[str]) -> str:
     return str(result.stdout)
 
 
-class _Said(io.BytesIO):
+class _FakeSocket(io.BytesIO):
     """Presents a recorded response as a socket, so that `http.client` can parse it."""
 
     def makefile(self, *_: object) -> io.BytesIO:
         return self
 
 
-def answering(ask: Ask, cluster: Cluster, role: Role, path: str) -> dict[str, HttpAnswer]:
+def ask_all(ask: Ask, cluster: Cluster, role: Role, path: str) -> dict[str, HttpAnswer]:
     """Request `path` from every host with this role, and return the responses by host name, skipping silent hosts."""
-    return dict(_answers(ask, cluster, role, path))
+    return dict(_iterate_responses(ask, cluster, role, path))
 
 
-def of_leading_master(ask: Ask, cluster: Cluster, path: str) -> HttpAnswer:
+def ask_leading_master(ask: Ask, cluster: Cluster, path: str) -> HttpAnswer:
     """Return the response for a path that only the leading master serves. Raises AssertionError if none does."""
-    for _, answer in _answers(ask, cluster, Role.MASTER, path):
+    for _, answer in _iterate_responses(ask, cluster, Role.MASTER, path):
         if answer.status == 200:
             return answer
     raise AssertionError("no master leads")
 
 
-def _answers(ask: Ask, cluster: Cluster, role: Role, path: str) -> Iterator[tuple[str, HttpAnswer]]:
+def _iterate_responses(ask: Ask, cluster: Cluster, role: Role, path: str) -> Iterator[tuple[str, HttpAnswer]]:
     for node in cluster.with_role(role):
         try:
             yield node.name, ask(node, role, path)

@@ -33,7 +33,7 @@ def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult], omiss
         case = Xml.SubElement(suites[WHOLE], "testcase", classname=classname, name=name)
         Xml.SubElement(case, "skipped", message=omission.reason)
 
-    _write(path, root)
+    _write_report(path, root)
 
 
 def write_unfinished_junit(path: Path, reason: str) -> None:
@@ -49,7 +49,7 @@ def write_unfinished_junit(path: Path, reason: str) -> None:
     suite = Xml.SubElement(root, "testsuite", name="verify", time="0.000")
     case = Xml.SubElement(suite, "testcase", classname="verify", name="verify runs to its end")
     Xml.SubElement(case, "error", message=reason)
-    _write(path, root)
+    _write_report(path, root)
 
 
 def _may_be_report(path: Path) -> bool:
@@ -92,7 +92,7 @@ def _add_suite(root: Xml.Element, cluster: str, result: VerifyResult) -> Xml.Ele
     return suite
 
 
-def _write(path: Path, root: Xml.Element) -> None:
+def _write_report(path: Path, root: Xml.Element) -> None:
     """Add the totals to each suite, escape all text, and write the document. Raises MesosctlError."""
     for suite in root:
         suite.set("tests", str(len(suite)))

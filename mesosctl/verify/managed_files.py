@@ -108,7 +108,7 @@ def _compare_hosts(context: ClusterReader) -> dict[str, FileComparison]:
 def _explain_missing_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """Return why this machine cannot know the cluster's certificates and passwords, or "" if it has them."""
     trusted = {name: host_facts.identity.authorities for name, host_facts in facts.items()}
-    problem = authority.out_of_date(cluster, trusted)
+    problem = authority.check_machine_is_current(cluster, trusted)
 
     # Other problems are no reason to skip the comparison. If the hosts are secured and the inventory is not, for
     # example, that is a real difference.
@@ -171,7 +171,7 @@ class _FileSelector:
         """Return the files among a step's resources, except those that would contain an unavailable proxy password."""
         if self._missing_password:
             # A file that comes out the same with two made-up passwords does not contain the password.
-            first, second = (_list_files(step, _with_made_up_password(cluster), host, facts) for _ in range(2))
+            first, second = (_list_files(step, _insert_random_proxy_password(cluster), host, facts) for _ in range(2))
             files = [file for file in first if file in second]
             if files != first:
                 self._hosts_with_omissions.add(host.name)
@@ -210,7 +210,7 @@ def _list_files(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[
     return [file for file in files if not (is_offline and adds_repository(file))]
 
 
-def _with_made_up_password(cluster: Cluster) -> Cluster:
+def _insert_random_proxy_password(cluster: Cluster) -> Cluster:
     return replace(cluster, proxy=replace(cluster.proxy, password=Secret("made up", secrets.token_hex(16))))
 
 

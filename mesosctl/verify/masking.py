@@ -15,7 +15,7 @@ import pytest
 
 from mesosctl.model import Cluster
 from mesosctl.settings.mask import HIDDEN, Mask
-from mesosctl.settings.references import masks
+from mesosctl.settings.references import list_secret_texts
 
 PIECE_LENGTH = 8
 """The shortest fragment of a secret that is masked wherever it appears. Shorter ones would match ordinary words."""
@@ -53,7 +53,7 @@ class ReportMask:
     def _spellings(self) -> set[str]:
         """The ways in which each secret may be written: plain, URL-encoded, and escaped by Python or pytest."""
         spellings = set()
-        for secret in masks(self._cluster):
+        for secret in list_secret_texts(self._cluster):
             # Skip a whole key file. Each of its lines is also listed as a secret.
             if "\n" in secret.strip():
                 continue

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 
 import pytest
 
-from mesosctl.verify.fixtures import place_of
+from mesosctl.verify.fixtures import get_tested_host_name
 from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED, WHOLE, CheckOutcome
 
 LINE_LENGTH = 400
@@ -46,8 +46,8 @@ def read_outcome(
     case = f"[{parameters}]" if parameters else ""
     test = item.originalname + case
     return CheckOutcome(
-        host=place_of(item),
-        chapter=chapter_of(item),
+        host=get_tested_host_name(item),
+        chapter=get_chapter_title(item),
         test=test,
         promise=f"{docstring} {case}".rstrip() if docstring else test,
         status=status,
@@ -57,7 +57,7 @@ def read_outcome(
     )
 
 
-def chapter_of(item: pytest.Item) -> str:
+def get_chapter_title(item: pytest.Item) -> str:
     """Return the title under which a test is reported: its module's `TITLE`, or else its module's name."""
     assert isinstance(item, pytest.Function)
     return str(getattr(item.module, "TITLE", item.module.__name__.removeprefix("test_")))
@@ -66,7 +66,7 @@ def chapter_of(item: pytest.Item) -> str:
 def _read_parameters(item: pytest.Function) -> str:
     """Return the id of a parametrized case without its host, such as `socat`; "" if it has no other parameters."""
     parameters = item.name.removeprefix(item.originalname)[1:-1]
-    if (host := place_of(item)) != WHOLE:
+    if (host := get_tested_host_name(item)) != WHOLE:
         parameters = parameters.removeprefix(host).removeprefix("-")
     return parameters
 

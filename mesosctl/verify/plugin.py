@@ -17,7 +17,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Host
 from mesosctl.verify.checks import MARK
-from mesosctl.verify.fixtures import Fixtures, place_of
+from mesosctl.verify.fixtures import Fixtures, get_tested_host_name
 from mesosctl.verify.host_specs import select_hosts
 
 
@@ -47,7 +47,7 @@ class OwnRun(Fixtures):
 
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
         if isinstance(item, pytest.Function):
-            self._place = place_of(item)
+            self._place = get_tested_host_name(item)
 
     def pytest_sessionfinish(self) -> None:
         self._transport.close()

@@ -64,10 +64,10 @@ def map_forked(items: Sequence[Item], work: Callable[[Item], Found], at_most: in
                 running[fork.said] = fork
             for pipe in wait(list(running)):
                 assert isinstance(pipe, Connection)
-                yield running.pop(pipe).found()
+                yield running.pop(pipe).receive_result()
     finally:
         for fork in running.values():
-            fork.end()
+            fork.terminate()
 
 
 class _Fork(Generic[Item, Found]):
@@ -77,27 +77,27 @@ class _Fork(Generic[Item, Found]):
         self.item = item
         # `said` is the parent's end of the pipe, from which the result is read.
         self.said, child_pipe = FORK.Pipe(duplex=False)
-        self._process: ForkProcess = FORK.Process(target=_do, args=(item, work, child_pipe), daemon=True)
+        self._process: ForkProcess = FORK.Process(target=_run_in_child, args=(item, work, child_pipe), daemon=True)
         self._process.start()
         child_pipe.close()
 
-    def found(self) -> Found:
+    def receive_result(self) -> Found:
         """Return the process's result, and clean it up. Raises MesosctlError if it has exited without one."""
         try:
             result: Found = self.said.recv()
         except EOFError:
             self._process.join()
             raise MesosctlError(f"the process for {self.item} ended with {self._process.exitcode}") from None
-        self.end()
+        self.terminate()
         return result
 
-    def end(self) -> None:
+    def terminate(self) -> None:
         self._process.terminate()
         self._process.join()
         self.said.close()
 
 
-def _do(item: Item, work: Callable[[Item], Found], pipe: Connection) -> None:
+def _run_in_child(item: Item, work: Callable[[Item], Found], pipe: Connection) -> None:
     # Ctrl-C reaches the child too. Ignore it, because the parent terminates its children.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     # A garbage collection would write to every inherited object, and so copy all of the parent's memory.

@@ -57,12 +57,12 @@ class VerifyResult:
     """Why the host could not be checked."""
 
 
-def outcomes_of(results: Sequence[VerifyResult]) -> list[CheckOutcome]:
+def list_outcomes(results: Sequence[VerifyResult]) -> list[CheckOutcome]:
     return [outcome for result in results for outcome in result.outcomes]
 
 
 def count_by_status(results: Sequence[VerifyResult]) -> dict[str, int]:
-    statuses = [outcome.status for outcome in outcomes_of(results)]
+    statuses = [outcome.status for outcome in list_outcomes(results)]
     return {status: statuses.count(status) for status in (PASSED, FAILED, NOT_APPLICABLE)}
 
 
@@ -71,7 +71,7 @@ def has_shipped_check_failed(results: Sequence[VerifyResult]) -> bool:
 
     The two are told apart by `details`, which only the failures of a user's tests have.
     """
-    return any(outcome.status == FAILED and not outcome.details for outcome in outcomes_of(results))
+    return any(outcome.status == FAILED and not outcome.details for outcome in list_outcomes(results))
 
 
 def have_passed(results: Sequence[VerifyResult]) -> bool:

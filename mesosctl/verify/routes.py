@@ -9,22 +9,26 @@ from __future__ import annotations
 from testinfra.host import Host
 
 from mesosctl.model import Role
-from mesosctl.verify.http import anonymous_statuses
+from mesosctl.verify.http import fetch_anonymous_statuses
 
-_OF_MESOS = {"/", "/page/{name}", "/health", "/version"}
-PUBLIC = {Role.MASTER: _OF_MESOS | {"/redirect"}, Role.AGENT: _OF_MESOS, Role.MARATHON: set[str]()}
+_PUBLIC_MESOS_ROUTES = {"/", "/page/{name}", "/health", "/version"}
+PUBLIC = {
+    Role.MASTER: _PUBLIC_MESOS_ROUTES | {"/redirect"},
+    Role.AGENT: _PUBLIC_MESOS_ROUTES,
+    Role.MARATHON: set[str](),
+}
 """The routes that need no credentials, by role. A test checks that they equal those in the runtime."""
 PREFIXES = {Role.MASTER: "/master", Role.AGENT: "/slave(1)", Role.MARATHON: ""}
 """The prefix under which each server may also serve its routes."""
 
 
-def open_routes(host: Host, url: str, role: Role, table: list[dict[str, str]]) -> list[str]:
+def find_unprotected_routes(host: Host, url: str, role: Role, table: list[dict[str, str]]) -> list[str]:
     """Request each non-public route without credentials, and return those that respond with anything but 401.
 
     The requests are sent from `host` to the server at `url`, whose routes are listed in `table`.
     """
     protected = [route for route in table if route["route"].removeprefix(PREFIXES[role]) not in PUBLIC[role]]
     requests = [f"{route['method'].replace('*', 'GET')} {route['example']}" for route in protected]
-    statuses = anonymous_statuses(host, url, requests)
+    statuses = fetch_anonymous_statuses(host, url, requests)
     assert len(statuses) == len(requests), f"{role} answered only {len(statuses)} of {len(requests)} requests"
     return [f"{request} ({status})" for request, status in zip(requests, statuses, strict=True) if status != 401]

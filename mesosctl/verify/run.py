@@ -20,7 +20,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.engine.failure_causes import failure_of
+from mesosctl.engine.failure_causes import to_host_failure
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
@@ -28,23 +28,23 @@ from mesosctl.settings.mask import Mask
 from mesosctl.transport import TransportError
 from mesosctl.verify.chapters import MANAGED_FILES_TEST, list_omissions
 from mesosctl.verify.checks import CHAPTERS
-from mesosctl.verify.fixtures import Fixtures, place_of
+from mesosctl.verify.fixtures import Fixtures, get_tested_host_name
 from mesosctl.verify.managed_files import compare_managed_files
 from mesosctl.verify.masking import ReportMask
-from mesosctl.verify.outcomes import chapter_of, read_outcome, read_skip_reason
+from mesosctl.verify.outcomes import get_chapter_title, read_outcome, read_skip_reason
 from mesosctl.verify.process_pool import map_forked, wait_for_new_threads
 from mesosctl.verify.results import WHOLE, CheckOutcome, Omission, VerifyResult
 from mesosctl.verify.unmatched import explain_unmatched
 
-PLAINLY = ("-p", "no:cacheprovider", "-p", "no:doctest", "--capture=no", "--color=no")
+PLAIN_OPTIONS = ("-p", "no:cacheprovider", "-p", "no:doctest", "--capture=no", "--color=no")
 """Options that keep pytest from writing a cache, collecting doctests, capturing output and using colours."""
-EXPLANATIONS = ("--tb=short", "-o", "verbosity_assertions=2")
+EXPLANATION_OPTIONS = ("--tb=short", "-o", "verbosity_assertions=2")
 """Options for how pytest explains a failure.
 
 The long traceback style would print every argument of a test, and so the whole cluster. pytest must not shorten values,
 because a secret can only be masked if it is complete.
 """
-PER_CPU = 4
+HOSTS_PER_CPU = 4
 """How many hosts are checked at the same time for each CPU. Most of a check's time is spent waiting for the network."""
 
 
@@ -85,7 +85,7 @@ def run(
     folders = [str(folder.resolve()) for folder in selection.folders]
     with as_file(files("mesosctl.verify").joinpath("suite")) as suite:
         plugin = Plugin(cluster, selection, suite, parallel=parallel, tell=tell)
-        options = ["-c", os.devnull, f"--rootdir={suite}", *PLAINLY, *EXPLANATIONS, *keyword_options]
+        options = ["-c", os.devnull, f"--rootdir={suite}", *PLAIN_OPTIONS, *EXPLANATION_OPTIONS, *keyword_options]
 
         # pytest's own report is discarded. Its terminal plugin has to stay: pytest 8 explains no comparison without it.
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()) as pytest_stderr:
@@ -194,7 +194,7 @@ class Plugin(Fixtures):
         """Sort the tests by chapter, in the order of `CHAPTERS`. Tests of other chapters come last."""
         self.has_collected = True
         order = {chapter: number for number, chapter in enumerate(CHAPTERS)}
-        items.sort(key=lambda item: order.get(chapter_of(item), len(order)))
+        items.sort(key=lambda item: order.get(get_chapter_title(item), len(order)))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.failed:
@@ -266,19 +266,21 @@ class Plugin(Fixtures):
         """Run the tests of all hosts in parallel, and then those of the whole cluster."""
         items_by_place: dict[str, list[pytest.Item]] = {}
         for item in items:
-            items_by_place.setdefault(place_of(item), []).append(item)
+            items_by_place.setdefault(get_tested_host_name(item), []).append(item)
         hosts = [place for place in items_by_place if place != WHOLE]
 
         # One dry run compares the managed files of all hosts, so it runs before their processes are forked.
         checks = [item for item in items if isinstance(item, pytest.Function) and self._is_shipped(item)]
         self._selected_checks = {item.originalname for item in checks}
-        compared = [self._cluster.host(place_of(item)) for item in checks if item.originalname == MANAGED_FILES_TEST]
+        compared = [
+            self._cluster.host(get_tested_host_name(item)) for item in checks if item.originalname == MANAGED_FILES_TEST
+        ]
         if compared:
             with wait_for_new_threads():
                 self._file_comparisons = compare_managed_files(self._cluster, compared, parallel=self._parallel)
 
         def check_places(places: Sequence[str]) -> list[VerifyResult]:
-            at_most = max(1, min(self._parallel, PER_CPU * (os.cpu_count() or 1)))
+            at_most = max(1, min(self._parallel, HOSTS_PER_CPU * (os.cpu_count() or 1)))
             results = []
             for result, outcomes in map_forked(places, lambda it: self._check_place(it, items_by_place[it]), at_most):
                 self._check_outcomes += outcomes
@@ -314,7 +316,7 @@ class Plugin(Fixtures):
         finally:
             self._transport.close()
 
-        failure = failure_of(self._failure, self._mask) if self._failure else None
+        failure = to_host_failure(self._failure, self._mask) if self._failure else None
         return VerifyResult(place, tuple(outcomes), failure), check_outcomes
 
     def _is_shipped(self, item: pytest.Item) -> bool:

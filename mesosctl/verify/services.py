@@ -18,14 +18,14 @@ RUNLEVELS = ("2", "3", "4", "5")
 
 
 @functools.cache
-def systemd(host: Host) -> bool:
+def has_systemd(host: Host) -> bool:
     """Whether the host's init is systemd (sd_booted(3))."""
     return bool(host.run("test -d /run/systemd/system").rc == 0)
 
 
-def starts_with_host(host: Host, name: str) -> None:
+def assert_starts_at_boot(host: Host, name: str) -> None:
     """Fail if the service does not start at boot."""
-    if systemd(host):
+    if has_systemd(host):
         state = host.run("systemctl is-enabled %s", name).stdout.strip()
         assert state == "enabled", f"its unit is {state or 'unknown'}"
         return
@@ -39,17 +39,17 @@ def starts_with_host(host: Host, name: str) -> None:
     assert not missing, f"it does not start in the {runlevels} {', '.join(missing)}"
 
 
-def starts_again(host: Host, name: str) -> None:
+def assert_restarts_on_exit(host: Host, name: str) -> None:
     """Fail if the service is not restarted after it exits. Skips the check on a host without systemd."""
-    if not systemd(host):
+    if not has_systemd(host):
         pytest.skip("without systemd, nothing restarts it")
     restart = host.check_output("systemctl show -p Restart --value %s", name)
     assert restart == "always", f"Restart= is {restart}"
 
 
-def running(host: Host, name: str) -> None:
+def assert_running(host: Host, name: str) -> None:
     """Fail if the service is not running."""
-    if systemd(host):
+    if has_systemd(host):
         state = host.run("systemctl is-active %s", name).stdout.strip()
         assert state == "active", f"its unit is {state or 'unknown'}"
     else:
@@ -57,9 +57,9 @@ def running(host: Host, name: str) -> None:
         assert status.rc == 0, status.stdout.strip() or f"its status is {status.rc}"
 
 
-def open_files(host: Host, name: str, minimum: int) -> None:
+def assert_open_files_limit(host: Host, name: str, minimum: int) -> None:
     """Fail if the service may open fewer than `minimum` files."""
-    if systemd(host):
+    if has_systemd(host):
         limit = host.check_output("systemctl show -p LimitNOFILE --value %s", name)
     else:
         status = host.check_output("/etc/init.d/%s status", name)
@@ -69,7 +69,7 @@ def open_files(host: Host, name: str, minimum: int) -> None:
     assert limit in ("infinity", "unlimited") or int(limit) >= minimum, f"it may open {limit} files"
 
 
-def environment(host: Host, path: str, prefix: str) -> dict[str, str]:
+def read_env_file(host: Host, path: str, prefix: str) -> dict[str, str]:
     """Source a shell file on the host, and return the exported variables whose names begin with `prefix`.
 
     The prefix is removed from the names in the result.

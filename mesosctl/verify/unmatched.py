@@ -9,12 +9,12 @@ from __future__ import annotations
 import pytest
 
 from mesosctl.model import Cluster
-from mesosctl.verify.fixtures import check_of, find_module_hosts
+from mesosctl.verify.fixtures import find_module_hosts, get_scope
 
 
 def explain_unmatched(item: pytest.Function, cluster: Cluster) -> str:
     """Return why a test would not run even without `--limit` and `--role`, or "" if it would."""
-    check = check_of(item)
+    check = get_scope(item)
     if check.role and not cluster.with_role(check.role):
         return f"no host has the role {check.role}"
     if check.when and not check.when(cluster):

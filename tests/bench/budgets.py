@@ -75,7 +75,7 @@ def counting(sshds: Mapping[str, int]) -> Iterator[dict[str, Cost]]:
     """Count what this process asks of hosts, given their sshds' process ids by name. Read the costs afterwards."""
     costs = {name: Cost() for name in sshds}
     cost_of: dict[CommandSession, Cost] = {}
-    begin, run, send = SshConnection._begin, SshConnection.run, CommandSession.send
+    begin, run, send = SshConnection._open_session, SshConnection.run, CommandSession.send
 
     def counted_begin(connection: SshConnection, *arguments: Any) -> CommandSession:
         session = begin(connection, *arguments)
@@ -94,7 +94,7 @@ def counting(sshds: Mapping[str, int]) -> Iterator[dict[str, Cost]]:
     with ExitStack() as stack:
         for name, pid in sshds.items():
             stack.enter_context(_traced(pid, costs[name]))
-        stack.enter_context(mock.patch.object(SshConnection, "_begin", counted_begin))
+        stack.enter_context(mock.patch.object(SshConnection, "_open_session", counted_begin))
         stack.enter_context(mock.patch.object(SshConnection, "run", counted_run))
         stack.enter_context(mock.patch.object(CommandSession, "send", counted_send))
         yield costs

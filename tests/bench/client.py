@@ -31,11 +31,11 @@ def main(inventory: str) -> int:
     cluster = load_inventory(Path(inventory))
     lock = ClusterLock(cluster, new_run_id(), "bootstrap", 600)
     with ApplyingRun(cluster, SshTransport(cluster), action="bootstrap", lock=lock, release_locks=True) as run:
-        audit.begin(cluster, run.report, run.mask)
+        audit.record_begin(cluster, run.report, run.mask)
         run.gather()
         wanted = {host.name: resources() for host in run.alive}
         StageRun(run=run, name="bench", resources=wanted, mode=APPLY, is_last=True).apply()
-    audit.end(cluster, run.report, run.mask, None)
+    audit.record_end(cluster, run.report, run.mask, None)
     lock.release()
     failed = {name: host.failure.message for name, host in run.report.hosts.items() if host.failure}
     print(f"changed {run.report.count(Status.CHANGED)} failed {failed or 0}")

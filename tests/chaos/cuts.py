@@ -22,7 +22,7 @@ from typing import Any
 from mesosctl.cli.connection import connect
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.lab import Lab
-from mesosctl.shared.marathon_model import version_text
+from mesosctl.shared.marathon_model import format_version
 from tests.chaos.__main__ import End, hosts, on_signals
 from tests.chaos.report import Requests
 from tests.chaos.steps import TROUBLE, say, step, until
@@ -163,7 +163,7 @@ def _measure(cluster: Cluster, fault: Callable[[Cluster], None]) -> dict[str, Ou
     until("the apps are served", lambda: all(_is_settled(marathon, name) and _get(ingress, name) for name in APPS))
     before = {name: _list_tasks(marathon, name) for name in APPS}
 
-    began = version_text(time.time())
+    began = format_version(time.time())
     with _send_requests(ingress) as answers:
         fault(cluster)
         until("the apps have settled", lambda: all(_is_settled(marathon, name) for name in APPS))

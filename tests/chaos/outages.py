@@ -17,7 +17,7 @@ from typing import Any
 
 from mesosctl.cli.connection import connect
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.waiting import look
+from mesosctl.inspection.apps.waiting import fetch_app_states
 from mesosctl.lab import Lab
 from mesosctl.support.polling import wait_until
 from tests.chaos.__main__ import End, hosts, on_signals
@@ -143,7 +143,7 @@ def _one(cluster: Cluster, outage: Outage) -> tuple[bool, dict[str, Any]]:
 
     def runs() -> bool:
         with suppress(MesosctlError, KeyError):
-            return look(marathon, [app["id"]])[app["id"]].ready
+            return fetch_app_states(marathon, [app["id"]])[app["id"]].ready
         return False
 
     if outage.volume:

@@ -6,12 +6,12 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from mesosctl.distribution.debian import package_source
+from mesosctl.distribution.debian import find_package_source
 from mesosctl.lab import ImageKind, Release, UserImage
 from mesosctl.lab.builds import build_image, has_image, recipe_hash, remove_outdated
-from mesosctl.lab.docker import DockerEngine, engine
+from mesosctl.lab.docker import DockerEngine, ensure_engine
 from mesosctl.lab.image import MERGED_USR
-from mesosctl.lab.state import locked
+from mesosctl.lab.state import hold_machine_lock
 from tests.cluster import rhel
 
 AS_PUBLISHED = """\
@@ -38,9 +38,9 @@ CMD ["/bin/bash"]
 
 def debian() -> UserImage:
     """Debian with nothing but apt, as in its official image."""
-    source = package_source()
-    with locked("labs", _quiet):
-        docker = engine(_quiet)
+    source = find_package_source()
+    with hold_machine_lock("labs", _quiet):
+        docker = ensure_engine(_quiet)
         minbase = f"mesosctl-test-minbase:{recipe_hash(source.sources_list)}"
         if not has_image(docker, minbase):
             _import_minbase(docker, minbase)
@@ -49,20 +49,20 @@ def debian() -> UserImage:
 
 def rocky() -> UserImage:
     """The stand-in for Rocky Linux 9, with a repository in its own file system."""
-    with locked("labs", _quiet):
-        docker = engine(_quiet)
+    with hold_machine_lock("labs", _quiet):
+        docker = ensure_engine(_quiet)
         stand_in = rhel.ensure_image(docker, ImageKind.PLAIN, _quiet, Release.BOOKWORM, firewalld=False)
         return _built(docker, "mesosctl-test-rocky", WITHOUT_THE_LAB.format(stand_in=stand_in, rpms=rhel.RPMS))
 
 
 def derived(image: UserImage, repository: str, instruction: str) -> UserImage:
     """An image after one more instruction of a Dockerfile, which root carries out."""
-    with locked("labs", _quiet):
-        return _built(engine(_quiet), repository, f"FROM {image}\nUSER root\n{instruction}\n")
+    with hold_machine_lock("labs", _quiet):
+        return _built(ensure_engine(_quiet), repository, f"FROM {image}\nUSER root\n{instruction}\n")
 
 
 def _import_minbase(docker: DockerEngine, tag: str) -> None:
-    source = package_source()
+    source = find_package_source()
     with tempfile.TemporaryDirectory() as folder:
         settings, archive = Path(folder, "apt.conf"), Path(folder, "root.tar")
         settings.write_text(source.settings)

@@ -223,7 +223,7 @@ def open_cluster(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> 
     folder = tmp_path_factory.mktemp("open")
     with site_of("open", GATE["open"], 5, folder) as site:
         cluster = Cluster(site.lab, folder / "inventory.yaml", site=site)
-        document = yaml.safe_load(site.lab.inventory_text()) | {"proxy": PROXY}
+        document = yaml.safe_load(site.lab.read_inventory()) | {"proxy": PROXY}
         for name, host in document["hosts"].items():
             host["address"] = cluster.entry(name)
         cluster.inventory.write_text(yaml.safe_dump(document, sort_keys=False))

@@ -34,7 +34,7 @@ def all_secrets(cluster: Cluster) -> dict[str, str]:
     principals = (METRICS, NAMES, *(agent_principal(host.name) for host in inventory.with_role(model.Role.AGENT)))
     return {
         **generation.passwords,
-        **{name: vault.derived_passwords(name)[0] for name in principals},
+        **{name: vault.derive_passwords(name)[0] for name in principals},
         **{name: key.splitlines()[2] for name, key in keys.items()},
         "nodes' key": inventory.keys.node_private.reveal().splitlines()[4],
         "zookeeper": vault.zookeeper,

@@ -33,7 +33,7 @@ def cluster_of(
 def cluster_on(made: Lab, roles: dict[str, str], inventory: Path) -> Cluster:
     """The hosts of a lab with these roles, in an inventory that is written now; nothing is done to them yet."""
     cluster = Cluster(made, inventory)
-    cluster.inventory.write_text(made.inventory_text())
+    cluster.inventory.write_text(made.read_inventory())
     cluster.assign(**roles)
     return cluster
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from mesosctl.lab import Lab
-from mesosctl.lab.machine import resolv_conf
+from mesosctl.lab.machine import read_usable_resolv_conf
 from tests.lab_proxy import network_of
 from tests.waiting import wait_for_port
 
@@ -51,7 +51,7 @@ class NameServer:
             settings.append(f'local-data: "{name}.{DOMAIN}. 1 A {address}"')
             settings.append(f'local-data-ptr: "{address} {name}.{DOMAIN}"')
         if self._forwards:
-            usual = re.findall(r"^nameserver (\S+)", resolv_conf(), re.MULTILINE)
+            usual = re.findall(r"^nameserver (\S+)", read_usable_resolv_conf(), re.MULTILINE)
             settings += ["forward-zone:", 'name: "."', *(f"forward-addr: {server}" for server in usual)]
         else:
             settings.append('local-zone: "." static')

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from mesosctl.lab.image import ensure_nginx
-from mesosctl.lab.state import locked
+from mesosctl.lab.state import hold_machine_lock
 from tests.cluster.conftest import Cluster
 from tests.demo import APP
 
 
 def app_file(cluster: Cluster, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The definition of an nginx whose image `bundle create` finds in the lab's engine."""
-    with locked("labs", lambda: None):
+    with hold_machine_lock("labs", lambda: None):
         image = ensure_nginx(cluster.lab.docker, lambda text: None)
     if cluster.lab.docker.socket:
         monkeypatch.setenv("DOCKER_HOST", cluster.lab.docker.socket)

@@ -20,7 +20,7 @@ import pytest
 import mesosctl
 from mesosctl.lab import ImageKind, Lab, Release, lifecycle
 from mesosctl.lab.docker import DockerEngine, DockerError
-from mesosctl.lab.image import ensure
+from mesosctl.lab.image import ensure_debian_image
 from mesosctl.lab.state import Progress
 from mesosctl.tasks.zookeeper import package
 from tests.cluster import zookeeper_release
@@ -57,7 +57,7 @@ gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-Rocky-9
 def rhel_lab(name: str, hosts: int, *, firewalld: bool = False) -> Iterator[Lab]:
     """A lab of such hosts, as long as the block runs."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(lifecycle, "ensure", partial(ensure_image, firewalld=firewalld))
+        patch.setattr(lifecycle, "ensure_debian_image", partial(ensure_image, firewalld=firewalld))
         with temporary_lab(name, hosts, ImageKind.PLAIN) as lab:
             yield lab
 
@@ -98,8 +98,8 @@ def mirror_zookeeper(mirror: Path, code: Path) -> None:
 def ensure_image(
     docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release, *, firewalld: bool
 ) -> str:
-    """In place of `mesosctl.lab.image.ensure`, and under its lock: the image's name, built where it is missing."""
-    plain, baked = (ensure(docker, kind, progress, release) for kind in (ImageKind.PLAIN, ImageKind.BAKED))
+    """In place of `mesosctl.lab.image.ensure_debian_image`, and under its lock: the image's name, built where it is missing."""
+    plain, baked = (ensure_debian_image(docker, kind, progress, release) for kind in (ImageKind.PLAIN, ImageKind.BAKED))
     files = [path.read_bytes() for path in sorted(RECIPE.iterdir())]
     digest = hashlib.sha256(b"\0".join([plain.encode(), baked.encode(), *files])).hexdigest()
     name = f"{IMAGE}-firewalld" if firewalld else IMAGE
@@ -107,7 +107,7 @@ def ensure_image(
     known = docker.run("images", "--format", "{{.Repository}}:{{.Tag}}", name).splitlines()
     if tag in known:
         return tag
-    images = [*docker.share_of_cpu(), f"--build-arg=PLAIN={plain}", f"--build-arg=BAKED={baked}"]
+    images = [*docker.make_cpu_share_options(), f"--build-arg=PLAIN={plain}", f"--build-arg=BAKED={baked}"]
     images += ["--build-arg=FIREWALL=firewalld"] if firewalld else []
     build = docker.command("build", "--network=host", "--force-rm", *images, f"--tag={tag}", str(RECIPE))
     done = subprocess.run(

@@ -16,9 +16,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from mesosctl import lab
-from mesosctl.distribution.debian import package_source
+from mesosctl.distribution.debian import find_package_source
 from mesosctl.lab import ImageKind, Lab, image
-from mesosctl.lab.state import locked
+from mesosctl.lab.state import hold_machine_lock
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "shop"
 NAME = "shop.example.com"
@@ -36,10 +36,12 @@ def load_images(hosts: Lab) -> None:
 
 
 def load_image(hosts: Lab, name: str, folder: Path) -> None:
-    base = image.tags(package_source())[ImageKind.PLAIN]
+    base = image.compute_tags(find_package_source())[ImageKind.PLAIN]
     tag = f"mesosctl-test-shop:{folder.name}"
     build = hosts.docker.command("build", "--network=host", f"--build-arg=BASE={base}", "-t", tag, str(folder))
-    with locked("labs", lambda: None):  # Vagrant, in another test, fails if a container of the build vanishes
+    with hold_machine_lock(
+        "labs", lambda: None
+    ):  # Vagrant, in another test, fails if a container of the build vanishes
         subprocess.run(build, env={**os.environ, "DOCKER_BUILDKIT": "0"}, check=True)
     for host in lab.load(hosts, tag):
         hosts.exec(host.name, ["docker", "tag", tag, name]).check_returncode()

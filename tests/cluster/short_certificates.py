@@ -12,5 +12,5 @@ from mesosctl.security import certificates, vault
 
 if __name__ == "__main__":
     certificates.VALID = timedelta(seconds=float(sys.argv[1]) - time.time())
-    vault.RENEWED = timedelta(0)
+    vault.RENEW_BEFORE_EXPIRY = timedelta(0)
     cli.main(sys.argv[2:])

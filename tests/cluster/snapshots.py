@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 from mesosctl.lab import ImageKind, Lab
 from mesosctl.lab.hosts import wait_for_ssh
-from mesosctl.lab.lifecycle import _run_host
+from mesosctl.lab.lifecycle import _start_host_container
 from tests.cluster.control_machines import sh
 from tests.conftest import temporary_lab
 
@@ -25,7 +25,7 @@ def lab_with_snapshots(name: str, hosts: int) -> Iterator[Snapshots]:
             snapshots = Snapshots(lab)
             yield snapshots
     finally:
-        if snapshots and snapshots.images and snapshots.lab.docker.answers():
+        if snapshots and snapshots.images and snapshots.lab.docker.is_responding():
             snapshots.lab.docker.run("rmi", "--no-prune", *snapshots.images.values())
 
 
@@ -47,7 +47,9 @@ class Snapshots:
         for host in hosts:
             labels = json.loads(lab.docker.run("inspect", "--format={{json .Config.Labels}}", host.container))
             lab.docker.run("rm", "--force", host.container)
-            _run_host(lab.docker, lab.name, host, labels, self.images[title, host.name], lab.state.public_key())
+            _start_host_container(
+                lab.docker, lab.name, host, labels, self.images[title, host.name], lab.state.ensure_public_key()
+            )
 
         for host in hosts:
             wait_for_ssh(lab.docker, host)

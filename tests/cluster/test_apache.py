@@ -138,7 +138,7 @@ def test_tasks_outlive_a_rotation(cluster: Cluster) -> None:
 
 
 def test_tasks_outlive_a_takeover(hosts: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    marathon = bundled.bundle(by_hand.HOST, tmp_path / "bundles").path.read_bytes()
+    marathon = bundled.ensure_bundle(by_hand.HOST, tmp_path / "bundles").path.read_bytes()
     done = hosts.exec(BY_HAND, ["sh", "-c", BESIDE_THE_TARBALL], stdin=marathon)
     assert done.returncode == 0, done.stderr
     by_hand.take_over(by_hand.set_up(hosts, BY_HAND, Path(TARBALL), tmp_path, monkeypatch), BY_HAND)

@@ -50,7 +50,7 @@ def mirror(folder: Path) -> bytes:
     root, repository = folder / "package", folder / "mirror/Debian"
     (root / RELEASE).mkdir(parents=True)
     repository.mkdir(parents=True)
-    release = bundled.bundle(HOST, folder / "bundles").path
+    release = bundled.ensure_bundle(HOST, folder / "bundles").path
     subprocess.run(["tar", "-xzf", release, "-C", root / RELEASE, "--strip-components=1"], check=True)
     files = {"DEBIAN/control": CONTROL, "usr/bin/mesos-init-wrapper": WRAPPER}
     for role in ("master", "agent"):

@@ -117,9 +117,9 @@ def registries(cluster):
     """The addresses of a registry and of its mirror. Both have certificates of a private authority."""
     folder, now = cluster.inventory.parent, datetime.now(UTC)
     address = str(ipaddress.ip_network(f"{cluster.lab.host('h1').address}/24", strict=False)[1])
-    authority = certificates.authority("registry", now)
+    authority = certificates.create_ca("registry", now)
     (folder / "registry-ca.pem").write_text(authority.certificate)
-    (folder / "registry.pem").write_text("".join(certificates.certified(authority, (address,), now).identity))
+    (folder / "registry.pem").write_text("".join(certificates.issue_certificate(authority, (address,), now).identity))
 
     def serve(stack, name, **settings):
         port, pem = free_port(""), str(folder / "registry.pem")

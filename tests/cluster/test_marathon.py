@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from mesosctl import lab
-from mesosctl.distribution.debian import package_source
+from mesosctl.distribution.debian import find_package_source
 from tests.cluster.conftest import Cluster, page
 from tests.waiting import eventually
 
@@ -170,7 +170,7 @@ def test_a_host_that_reboots_stops_its_container_first(cluster: Cluster, nginx: 
 
 @pytest.mark.slow
 def test_an_image_from_a_registry_of_our_own(cluster: Cluster, nginx: Api) -> None:
-    own = re.search(r'^Acquire::http::Proxy "(.+)"', package_source().settings, re.MULTILINE)
+    own = re.search(r'^Acquire::http::Proxy "(.+)"', find_package_source().settings, re.MULTILINE)
     proxy = own[1] if own else "DIRECT"
     apt = f"apt-get -q -o Acquire::http::Proxy={proxy} -o Acquire::https::Proxy={proxy}"
     cluster.sh("h1", f"({apt} update && {apt} install --yes --no-install-recommends docker-registry) 2>&1")

@@ -14,7 +14,7 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind
-from mesosctl.lab.state import locked
+from mesosctl.lab.state import hold_machine_lock
 from tests.cluster import zookeeper_release
 from tests.cluster.conftest import Cluster, srvr_mode
 from tests.cluster.labs import cluster_of, leftovers
@@ -72,7 +72,7 @@ def without_systemd(baked: Cluster, tmp_path: Path) -> Iterator[Cluster]:
 
     cluster.edit(replace)
     yield cluster
-    with locked("labs", lambda: None):  # see test_vagrant.py
+    with hold_machine_lock("labs", lambda: None):  # see test_vagrant.py
         docker.run("rm", "--force", "--volumes", name)
 
 

@@ -25,7 +25,7 @@ SETTINGS = {
 def cluster(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with temporary_lab("shares", 1, ImageKind.BAKED) as lab:
         cluster = Cluster(lab, tmp_path_factory.mktemp("shares") / "inventory.yaml")
-        cluster.inventory.write_text(lab.inventory_text())
+        cluster.inventory.write_text(lab.read_inventory())
         cluster.edit(lambda document: document.update(SETTINGS))
         cluster.mesosctl("bootstrap", "--yes")
         cluster.mesosctl("start-cluster")

@@ -15,5 +15,5 @@ def test_tasks_run_on_while_a_cluster_is_taken_over(
     used_host: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """No `reset` removes what was installed by hand, so this is the last cluster on its host."""
-    programs = bundled.bundle(HOST, tmp_path / "bundles").path
+    programs = bundled.ensure_bundle(HOST, tmp_path / "bundles").path
     take_over(set_up(used_host, "h1", programs, tmp_path, monkeypatch), "h1")

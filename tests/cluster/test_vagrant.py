@@ -21,7 +21,7 @@ import yaml
 
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
-from mesosctl.lab.state import locked
+from mesosctl.lab.state import hold_machine_lock
 from tests import lab_proxy
 from tests.conftest import LabFactory
 from tests.demo import get, readme_inventory
@@ -62,7 +62,7 @@ class Desk:
     def run(self, *command: str, expect: int = 0, **variables: str) -> str:
         """What a command prints; `expect` is the exit code that it must end with."""
         # Vagrant lists all containers of the engine and then inspects each, so it fails if another test removes one.
-        with locked("labs", lambda: None) if command[0].startswith("vagrant") else nullcontext():
+        with hold_machine_lock("labs", lambda: None) if command[0].startswith("vagrant") else nullcontext():
             done = subprocess.run(
                 command,
                 cwd=self.folder,

@@ -11,7 +11,7 @@ from unittest import mock
 
 from kazoo.security import OPEN_ACL_UNSAFE
 
-from mesosctl.clients.zookeeper import session
+from mesosctl.clients.zookeeper import open_session
 from mesosctl.inventory.load import load_inventory
 from tests.cluster.conftest import Cluster
 from tests.waiting import eventually
@@ -57,7 +57,7 @@ class Workload:
             if not client.exists(SESSIONS):
                 with (
                     mock.patch.dict(os.environ, self.cluster.environment()),
-                    session(load_inventory(self.cluster.inventory, require_secrets=False)) as administrator,
+                    open_session(load_inventory(self.cluster.inventory, require_secrets=False)) as administrator,
                 ):
                     administrator.create(SESSIONS, acl=OPEN_ACL_UNSAFE)
                 client.sync("/")

@@ -9,5 +9,5 @@ from mesosctl import dev
 def own_state(tmp_path, monkeypatch):
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path))
     yield
-    if cluster := dev.recorded():
+    if cluster := dev.read_cluster_record():
         dev.stop(cluster)

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.lab.image import discard
+from mesosctl.lab.image import remove_build_folder
 from tests.waiting import wait_until_started
 
 IMAGE = f"mesosctl-test-tiny-{os.getpid()}:latest"
@@ -85,7 +85,7 @@ def own_engine(folder: Path, *options: str) -> Iterator[OwnEngine]:
             yield own
         finally:
             own.stop()
-            discard(folder)
+            remove_build_folder(folder)
 
 
 @contextmanager

@@ -178,5 +178,5 @@ def _new_key(folder: Path) -> Path:
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("MESOSCTL_STATE", str(folder / "state"))
         state = ClusterState(load_inventory(folder / "inventory.yaml").state_dir)
-    secret_key_file.keep(state, (), create=True)
+    secret_key_file.store_secret_keys(state, (), create=True)
     return state.secret_keys

@@ -90,9 +90,9 @@ def test_only_the_public_routes_answer_without_a_login(site: Site) -> None:
 def test_verify_names_the_routes_that_need_no_login(site: Site) -> None:
     host, url = testinfra.get_host("local://"), f"http://127.0.0.1:{site.master_port}"
     table = routes_of(site, site.master_port)
-    assert verified.open_routes(host, url, Role.MASTER, table) == []
+    assert verified.find_unprotected_routes(host, url, Role.MASTER, table) == []
     table.insert(1, {"method": "*", "route": "/new", "example": "/health"})
-    assert verified.open_routes(host, url, Role.MASTER, table) == ["GET /health (200)"]
+    assert verified.find_unprotected_routes(host, url, Role.MASTER, table) == ["GET /health (200)"]
 
 
 def test_calls_and_routes_that_are_not_listed_are_for_administrators(site: Site) -> None:

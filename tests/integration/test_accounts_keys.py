@@ -12,7 +12,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.inspection.ssh_keys import Section, search
+from mesosctl.inspection.ssh_keys import Section, search_accounts
 from mesosctl.model import Cluster, Host, Keys
 from mesosctl.resources.program import APPLY, Mode, compile_program
 from mesosctl.tasks.ssh import accounts
@@ -73,7 +73,7 @@ class Machine:
         return subprocess.run(command, input=program, capture_output=True, text=True, timeout=60).stdout
 
     def revoke(self, *, is_thorough: bool = True, is_root_squashed: bool = False) -> str:
-        resources = accounts.without_revoked(CLUSTER, is_thorough=is_thorough)
+        resources = accounts.build_revoked_key_removal(CLUSTER, is_thorough=is_thorough)
         program = compile_program(resources, APPLY, nonce="n", step_timeout=60)
         return self.run(program, is_root_squashed=is_root_squashed)
 
@@ -85,7 +85,7 @@ class Machine:
         host = Host(name="h1", address="192.0.2.1", roles=frozenset())
         run = Mock(alive=[host], on_hosts=lambda stage, hosts, work, told: work(host))
         run.connection.return_value.run = execute
-        found = search(run, BEN)
+        found = search_accounts(run, BEN)
         assert not found.unsearched
         return {(place.account, place.file, place.section, place.is_accepted) for place in found.places}
 
@@ -173,7 +173,7 @@ def test_a_file_that_cannot_be_changed_is_named_and_the_others_are_cleaned(machi
 
 def test_a_reset_leaves_the_keys_of_another_cluster(machine):
     file = machine.keys_of("ben", f"{BEN}\n" + block(BEN, OTHER_CLUSTER, CLEO))
-    resource = accounts.all_removed(replace(CLUSTER, keys=Keys()))
+    resource = accounts.build_cluster_key_removal(replace(CLUSTER, keys=Keys()))
     program = compile_program([resource], Mode(write=True, revert=True), nonce="n", step_timeout=60)
     assert "n 0 changed" in machine.run(program)
     assert file.read_text() == f"{BEN}\n" + block(OTHER_CLUSTER)

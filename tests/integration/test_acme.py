@@ -136,9 +136,9 @@ def test_restart_orders_nothing_and_renewal_needs_no_other_host(site):
 
 def test_failing_names_get_the_fallback_and_a_reason_and_block_no_other(site):
     pebble, first, second = site
-    authority, files = certificates.authority("own", datetime.now(UTC)), []
+    authority, files = certificates.create_ca("own", datetime.now(UTC)), []
     for number, names in enumerate((("*.own.example",), (SHOP, "lost.example"))):
-        identity = certificates.certified(authority, names, datetime.now(UTC)).identity
+        identity = certificates.issue_certificate(authority, names, datetime.now(UTC)).identity
         (first.folder / f"{number}.pem").write_text("".join(identity))
         files.append(str(first.folder / f"{number}.pem"))
     long_name = f"{'a' * 63}.{'b' * 20}.example"

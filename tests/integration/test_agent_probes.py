@@ -26,7 +26,7 @@ class LoopbackRoute:
     def dial(self, host, port):
         return socket.create_connection((host, port), 30)
 
-    def knock(self, source, targets):
+    def try_connections(self, source, targets):
         self.ports += [port for _, port in targets]
         return {target: "refused" for target in targets if not listens(target[1])}
 
@@ -59,8 +59,8 @@ def test_probes_leave_nothing_behind_also_when_interrupted(site):
     site.start_agent("--disk_watch_interval=100ms")
 
     class Interrupted(LoopbackRoute):
-        def knock(self, source, targets):
-            assert not super().knock(source, targets)
+        def try_connections(self, source, targets):
+            assert not super().try_connections(source, targets)
             raise KeyboardInterrupt
 
     first, second = LoopbackRoute(), Interrupted()
@@ -76,7 +76,7 @@ def test_probes_leave_nothing_behind_also_when_interrupted(site):
 
 def test_a_port_that_cannot_be_reached_fails_the_probe(site):
     class Blocked(LoopbackRoute):
-        def knock(self, source, targets):
+        def try_connections(self, source, targets):
             return dict.fromkeys(targets, "no answer")
 
     site.start_agent()

@@ -20,7 +20,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.log_rotation import LOGGER
@@ -198,7 +198,7 @@ def test_reset_ends_executors_that_wait_for_a_stopped_agent(site: Site) -> None:
     assert '"recovery_timeout":3144960000.0' in next(site.meta.rglob("run.info")).read_text()
 
     stopped = Configured(flags={"work_dir": work_dir})
-    functions = task_functions(replace(assumed("debian"), init="script", mesos=MesosFacts(agent=stopped)))
+    functions = task_functions(replace(make_typical_facts("debian"), init="script", mesos=MesosFacts(agent=stopped)))
     without_services = "unit() { :; }; task_containers() { :; }"
     subprocess.run(["sh", "-c", f"{functions}\n{without_services}\nend_agent"], check=True)
 

@@ -206,13 +206,13 @@ def test_data_go_over_to_another_password_while_both_are_in_use(client: Any, zoo
     old.set_acls("/cluster/mesos", [*CREATOR_ALL_ACL, other])
     mixed = session(both)
     roots = ("/cluster/mesos", "/cluster/marathon")
-    Trees(mixed).give(roots, both)
+    Trees(mixed).transfer_ownership(roots, both)
     new = session(last)
     for number, its in enumerate((old, mixed, new)):
         its.create(f"/cluster/mesos/registry/{number}")
         its.set("/cluster/marathon", b"written")
     old.set("/cluster/mesos/registry/1", b"made with both passwords")
-    Trees(mixed).give(roots, last)
+    Trees(mixed).transfer_ownership(roots, last)
     for path in ("/cluster", *roots, "/cluster/mesos/registry", "/cluster/mesos/registry/0"):
         new.set(path, b"new")
         with pytest.raises(NoAuthError):

@@ -75,16 +75,18 @@ def test_backup_of_a_busy_cluster_holds_one_moment_and_restores(site: Site, tmp_
     with a_run_every_second(marathon):
         backups = [back_up(site.cluster, tmp_path / "cluster.backup") for _ in range(BACKUPS)]
 
-    assert len({str(trees.records(backup)["job-state:tick"]) for backup in backups}) > 1, "it was busy"
+    assert len({str(trees.decode_records(backup)["job-state:tick"]) for backup in backups}) > 1, "it was busy"
     for backup in backups:
-        assert sum(key.startswith("app:/many/") and "@" in key for key in trees.records(backup)) == APPS * VERSIONS
-        assert not trees.damage(backup)
+        assert (
+            sum(key.startswith("app:/many/") and "@" in key for key in trees.decode_records(backup)) == APPS * VERSIONS
+        )
+        assert not trees.find_damage(backup)
         assert was_once_the_state(backup, site)
 
     marathon.change("DELETE", "/v2/groups/many?force=true")
     assert marathon.request("DELETE", "/v1/jobs/tick?stopCurrentJobRuns=true").status == 200
     marathon.kill(signal.SIGTERM)
-    with znodes.connected(site.cluster) as zookeeper:
+    with znodes.open_zookeeper(site.cluster) as zookeeper:
         trees.write_marathon(zookeeper, site.cluster, backups[-1])
     start(marathon)
 
@@ -141,10 +143,10 @@ def successes(marathon: Marathon) -> int:
 
 def back_up(cluster: Cluster, file: Path) -> Data:
     """The cluster's data, after their way through a backup file."""
-    with znodes.connected(cluster) as zookeeper:
-        data = trees.read(zookeeper, cluster)
+    with znodes.open_zookeeper(cluster) as zookeeper:
+        data = trees.read_all(zookeeper, cluster)
     held = Contents(cluster.name, made=0, by="test", inventory=BackupFile(b"", 0), files={}, state={}, data=data)
-    with contents.writing(file, held, secret("passphrase")):
+    with contents.open_for_writing(file, held, secret("passphrase")):
         pass
     saved = contents.read(sealed.read(file), secret("passphrase"), file).data
     assert saved
@@ -157,8 +159,8 @@ def was_once_the_state(backup: Data, site: Site) -> bool:
     copied |= {f"/marathon{path}": node.data for path, node in backup.marathon.items()}
     busiest = next(path for path in copied if path.endswith("job-state%3Atick"))  # compared first, to save time
     nodes: dict[str, bytes] = {}
-    for _, log in server_files._numbered([str(path) for path in site.zookeeper_files.iterdir()], "log"):
-        for _, kind, record in server_files._transactions(log, Path(log).read_bytes()):
+    for _, log in server_files._list_by_zxid([str(path) for path in site.zookeeper_files.iterdir()], "log"):
+        for _, kind, record in server_files._parse_transactions(log, Path(log).read_bytes()):
             server_files._replay(nodes, kind, record)
             if nodes.get(busiest) == copied[busiest] and nodes == copied:
                 return True

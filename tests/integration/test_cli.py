@@ -89,10 +89,10 @@ def site(used_host: Lab, tmp_path: Path) -> Iterator[Site]:
     """The host as the lab made it, and again so afterwards."""
     lab = used_host
     made = Site(lab, tmp_path)
-    made.inventory.write_text(lab.inventory_text())
+    made.inventory.write_text(lab.read_inventory())
     kept = made.authorized()
     yield made
-    made.inventory.write_text(lab.inventory_text())
+    made.inventory.write_text(lab.read_inventory())
     made.mesosctl("reset", "--data", "--yes-really", lab.name)
     assert made.authorized() == kept
 

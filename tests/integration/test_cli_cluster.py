@@ -69,7 +69,7 @@ def hosts(make_lab: LabFactory) -> Lab:
 def mesosctl(hosts: Lab, tmp_path_factory: pytest.TempPathFactory) -> Mesosctl:
     """The program, for a cluster that runs."""
     inventory = tmp_path_factory.mktemp("cli") / "inventory.yaml"
-    inventory.write_text(hosts.inventory_text())
+    inventory.write_text(hosts.read_inventory())
     program = Mesosctl(inventory)
     program("bootstrap", "--yes")
     program("start-cluster")

@@ -38,12 +38,12 @@ def process_of(marker):
 
 
 def is_alive(process):
-    return bool(dev._started(process))
+    return bool(dev._read_start_time(process))
 
 
 def test_an_app_runs_until_the_cluster_is_stopped(tmp_path):
     cluster = dev.start(keep=False)
-    assert dev.running() == cluster
+    assert dev.find_running_cluster() == cluster
     with pytest.raises(RefusedError):
         dev.start(keep=False)
     process = run_app(cluster, tmp_path / "marker")
@@ -51,7 +51,7 @@ def test_an_app_runs_until_the_cluster_is_stopped(tmp_path):
     dev.stop(cluster)
     assert not is_alive(process)
     assert not any(cluster.alive(program) for program in cluster.processes)
-    assert dev.running() is None
+    assert dev.find_running_cluster() is None
     assert not Path(cluster.folder).exists()
 
 
@@ -115,7 +115,7 @@ def test_a_signal_ends_it(number, tmp_path):
         [sys.executable, "-m", "mesosctl", "dev"], stdout=subprocess.PIPE, text=True, env=os.environ
     )
     assert "The cluster is running" in command.stdout.readline()
-    cluster = dev.running()
+    cluster = dev.find_running_cluster()
     status = subprocess.run([sys.executable, "-m", "mesosctl", "status"], capture_output=True, text=True, cwd=tmp_path)
     assert cluster.urls["marathon"] in status.stderr
     shown = subprocess.run([sys.executable, "-m", "mesosctl", "dev", "status"], capture_output=True, text=True)
@@ -128,7 +128,7 @@ def test_a_signal_ends_it(number, tmp_path):
 def test_dev_stop_in_another_terminal_is_no_failure(tmp_path):
     command = subprocess.Popen([sys.executable, "-m", "mesosctl", "dev"], stdout=subprocess.PIPE, text=True)
     assert "The cluster is running" in command.stdout.readline()
-    cluster, marker = dev.running(), tmp_path / "marker"
+    cluster, marker = dev.find_running_cluster(), tmp_path / "marker"
     slow = f"trap '' TERM; echo $$ > {marker}; sleep 1000"  # so that the first terminal sees the stop in progress
     call(f"{cluster.urls['marathon']}/v2/apps", {"id": "/slow", "cmd": slow, "cpus": 0.1, "mem": 32})
     process_of(marker)

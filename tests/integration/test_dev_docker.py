@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 
 
 def run_image():
-    url = dev.running().urls["marathon"]
+    url = dev.find_running_cluster().urls["marathon"]
     command = ["app", "run", "-m", url, "--id", "boxed", "--image", IMAGE, "--cmd", "sleep 1000"]
     return subprocess.run([sys.executable, "-m", "mesosctl", *command], capture_output=True, text=True, timeout=120)
 

@@ -63,7 +63,7 @@ def docker(*arguments: str) -> list[str]:
 
 def fill(disk: Path, percent: int) -> None:
     """Somebody else fills the disk up to there."""
-    space = DiskSpace.of(disk)
+    space = DiskSpace.measure(disk)
     with disk.joinpath(f"other-{percent}").open("wb") as file:
         os.posix_fallocate(file.fileno(), 0, space.free_bytes - space.total_bytes * (100 - percent) // 100)
 

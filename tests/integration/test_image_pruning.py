@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.operations.bundles.offline import _never_pruned
+from mesosctl.operations.bundles.offline import _protect_from_pruning
 from tests.integration.image_registry import Registry, registry
 from tests.integration.marathon import Marathon, alone, site
 from tests.logs import assert_no_traceback
@@ -56,7 +56,7 @@ def test_only_unneeded_images_that_the_agent_pulled_are_removed(tmp_path: Path, 
         docker("pull", earlier := images.push("earlier"))
         deploy(marathon, "short-lived", earlier, forcePullImage=True)
         deploy(marathon, "short-lived", bundled := images.push("bundled"))
-        mark = _never_pruned("docker", bundled)
+        mark = _protect_from_pruning("docker", bundled)
         codes = [
             subprocess.run(["sh", "-c", line], check=False).returncode for line in (mark.check, mark.apply, mark.check)
         ]

@@ -119,9 +119,9 @@ def test_certificates_and_apps_are_added_under_load_without_a_lost_request(site)
         SHOP | {"0_USE_HSTS": "true", "0_REDIRECT_TO_HTTPS": "true", "0_PORT": str(site.service_port)},
     )
     eventually(lambda: site.get("any", port=site.service_port) == "web /")
-    authority, port = certificates.authority("test", datetime.now(UTC)), free_port()
+    authority, port = certificates.create_ca("test", datetime.now(UTC)), free_port()
     for name in ("other.example", "shop.example"):
-        identity = certificates.certified(authority, (name,), datetime.now(UTC)).identity
+        identity = certificates.issue_certificate(authority, (name,), datetime.now(UTC)).identity
         (site.folder / name).write_text("".join(identity))
         site.settings.setdefault("certificates", []).append(str(site.folder / name))
     done = threading.Event()

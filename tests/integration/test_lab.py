@@ -18,9 +18,9 @@ from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind, Lab, lifecycle
 from mesosctl.lab.docker import DockerEngine
-from mesosctl.lab.image import discard, ensure_nginx
+from mesosctl.lab.image import ensure_nginx, remove_build_folder
 from mesosctl.lab.lifecycle import LABEL
-from mesosctl.lab.state import locked
+from mesosctl.lab.state import hold_machine_lock
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -72,7 +72,7 @@ def labelled(docker: DockerEngine, name: str) -> list[str]:
 
 def test_inventory_loads_and_its_pinned_keys_are_the_hosts(three: Lab, tmp_path: Path) -> None:
     path = tmp_path / "inventory.yaml"
-    path.write_text(three.inventory_text())
+    path.write_text(three.read_inventory())
     cluster = load_inventory(path)
     assert [(host.name, host.address) for host in cluster.hosts] == [(host.name, host.address) for host in three.hosts]
     for host in cluster.hosts:
@@ -136,7 +136,7 @@ def test_docker_engine_runs_inside(three: Lab) -> None:
 
 
 def test_images_are_loaded_into_the_hosts_engines(three: Lab) -> None:
-    with locked("labs", lambda: None):
+    with hold_machine_lock("labs", lambda: None):
         tag = ensure_nginx(three.docker, lambda text: None)
     sh(three, "h2", "systemctl start docker")
     assert [host.name for host in lab.load(three, tag, ["h2"])] == ["h2"]
@@ -220,7 +220,7 @@ def test_partition_of_a_host_from_itself(three: Lab) -> None:
 
 def test_up_again(whole: Lab) -> None:
     again = lab.up(whole.name, 3, ImageKind.BAKED)
-    assert again.inventory_text() == whole.inventory_text()
+    assert again.read_inventory() == whole.read_inventory()
     with pytest.raises(RefusedError, match="3 baked hosts"):
         lab.up(whole.name, 2, ImageKind.BAKED)
     with pytest.raises(RefusedError, match="3 baked hosts"):
@@ -279,13 +279,13 @@ def test_remains_of_a_killed_build_go_without_what_is_mounted_in_them(tmp_path: 
     (outside / "precious").touch()
     (folder / "root/mounted").mkdir(parents=True)
     subprocess.run(["mount", "--bind", outside, folder / "root/mounted"], check=True)
-    discard(folder)
+    remove_build_folder(folder)
     assert not folder.exists()
     assert (outside / "precious").exists()
 
 
 def test_more_hosts_than_the_kernel_carries_are_refused(three: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(lifecycle, "host_limit", lambda: 4)
+    monkeypatch.setattr(lifecycle, "read_host_limit", lambda: 4)
     with pytest.raises(RefusedError, match="max_user_instances"):
         lab.up(f"{OWN_NAME}-more", 2, ImageKind.BAKED)
     assert labelled(three.docker, f"{OWN_NAME}-more") == []
@@ -305,9 +305,9 @@ def test_commands(three: Lab, tmp_path: Path) -> None:
 
     named = ("--name", three.name)
     file = tmp_path / "inventory.yaml"
-    assert mesosctl("up", "--hosts", "3", *named).stdout == three.inventory_text()
+    assert mesosctl("up", "--hosts", "3", *named).stdout == three.read_inventory()
     assert mesosctl("up", "--hosts", "3", *named, "--inventory", str(file)).returncode == 0
-    assert file.read_text() == three.inventory_text()
+    assert file.read_text() == three.read_inventory()
     assert re.search(rf"^{three.name} +h2 +\S+ +baked +bookworm +on$", mesosctl("list").stdout, re.MULTILINE)
 
     ran = mesosctl("ssh", *named, "ops@h2", "sh", "-c", "'id -un; exit 5'")

@@ -62,7 +62,7 @@ def volume_on(disk: Path, *, is_whole: bool = False) -> StoredVolume:
 
 @contextmanager
 def copied(store: Store, volume: StoredVolume) -> Iterator[LocalCopy]:
-    with LocalCopy.of(store.context, volume) as copy:
+    with LocalCopy.start_script(store.context, volume) as copy:
         copy.measure()
         copy.make()
         yield copy
@@ -70,7 +70,7 @@ def copied(store: Store, volume: StoredVolume) -> Iterator[LocalCopy]:
 
 def free(disk: Path) -> int:
     subprocess.run(["sync", "-f", disk], check=True)
-    return DiskSpace.of(disk).free_bytes
+    return DiskSpace.measure(disk).free_bytes
 
 
 def folders(disk: Path) -> list[Path]:
@@ -84,7 +84,7 @@ def until_gone(disk: Path, free_before: int) -> None:
 @contextmanager
 def filled_to(disk: Path, used_part: float) -> Iterator[None]:
     """Another writer takes its room in an instant."""
-    space = DiskSpace.of(disk)
+    space = DiskSpace.measure(disk)
     with (disk / "filler").open("wb") as filler:
         os.posix_fallocate(filler.fileno(), 0, round(space.free_bytes - (1 - used_part) * space.total_bytes))
     try:
@@ -155,13 +155,16 @@ def test_a_copy_yields_to_another_writer(store: Store, disk: Path) -> None:
 
 def test_a_clone_needs_no_room_for_the_data(store: Store, disk: Path) -> None:
     volume = volume_on(disk)
-    with filled_to(disk, 0.75), LocalCopy.of(store.context, volume) as copy:
+    with filled_to(disk, 0.75), LocalCopy.start_script(store.context, volume) as copy:
         demand = copy.measure()
     assert (demand.needed <= demand.room) == (disk.name in CLONING)
 
 
 def test_a_volume_that_has_outgrown_the_room_is_not_copied(store: Store, tmp_path: Path) -> None:
-    with mounted("ext4", tmp_path / "disk") as disk, LocalCopy.of(store.context, volume := volume_on(disk)) as copy:
+    with (
+        mounted("ext4", tmp_path / "disk") as disk,
+        LocalCopy.start_script(store.context, volume := volume_on(disk)) as copy,
+    ):
         copy.measure()
         Path(volume.path, "newer").write_bytes(b"x" * 3 * ROWS)
         with pytest.raises(NoCopy):
@@ -174,7 +177,7 @@ def test_a_disk_without_spare_inodes_has_no_room(store: Store, tmp_path: Path) -
         volume = volume_on(disk)
         for number in range(3400):
             Path(volume.path, str(number)).touch()
-        with LocalCopy.of(store.context, volume) as copy:
+        with LocalCopy.start_script(store.context, volume) as copy:
             assert copy.measure().room == 0
 
 
@@ -303,13 +306,13 @@ def test_a_file_that_loses_its_copy_is_written_again_without_one(store: Store, a
     reader = VolumeReader(replace(store.context, action="backup"))
 
     def write() -> int:
-        with reader.streams(instance_of(store, app), store.volumes(app), is_live=False) as (stream,):
+        with reader.open_streams(instance_of(store, app), store.volumes(app), is_live=False) as (stream,):
             if folders(work_dir(store)):
                 with filled_to(work_dir(store), 0.87):
                     eventually(lambda: not folders(work_dir(store)))
             return sum(map(len, stream))
 
-    assert reader.until_complete(write) > ROWS
+    assert reader.retry_on_lost_copy(write) > ROWS
     assert [pause.local_copy for pause in reader.pauses] == [True, False]
     reader.await_return(done="")
 
@@ -326,7 +329,10 @@ def test_the_volumes_of_an_instance_are_copied_in_one_pause_if_all_fit(
         Path(volume.path, "table").write_bytes(os.urandom(ROWS))
 
     reader = VolumeReader(replace(store.context, action="backup"))
-    with filled_to(work_dir(store), used_part), reader.streams(instance_of(store, app), volumes, is_live=False) as both:
+    with (
+        filled_to(work_dir(store), used_part),
+        reader.open_streams(instance_of(store, app), volumes, is_live=False) as both,
+    ):
         assert instance_of(store, app).held_for == ("" if is_copied else "backup")
         assert [sum(map(len, stream)) // ROWS for stream in both] == [1, 1]
     assert [pause.local_copy for pause in reader.pauses] == [is_copied]

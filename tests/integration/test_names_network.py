@@ -25,7 +25,7 @@ from tests.waiting import eventually
 
 INVENTORY = b"{name: c, hosts: {h: {roles: [zookeeper, master, marathon, agent]}}, names: {enabled: true}}"
 CLUSTER = read_bytes(INVENTORY, Path("inventory.yaml")).cluster
-RESOLVER, _, VIPS = service.network_of(CLUSTER.names)
+RESOLVER, _, VIPS = service.split_network(CLUSTER.names)
 A_VIP = "198.19.253.53"
 MASQUERADE = "POSTROUTING -s 172.17.0.0/16 ! -o docker0 -j MASQUERADE"
 SETUP = f"""
@@ -77,7 +77,7 @@ class Machine:
         return [finding["code"] for finding in json.loads(self._status.read_text())["findings"]][:-1]
 
     def probes(self):
-        printed = self.sh(probe_clients.names_program(CLUSTER), strict=False)
+        printed = self.sh(probe_clients.build_names_program(CLUSTER), strict=False)
         return [probe.result for probe in probe_clients.read_names("h", printed)]
 
     def works(self):

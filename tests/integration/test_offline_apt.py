@@ -12,12 +12,12 @@ import pytest
 
 from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.apt import AptRoot
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.errors import MesosctlError
 from tests.repositories import deb, served, sign_debs
 
 DIRECT = 'Acquire::http::Proxy "DIRECT";\n'
-SYSTEM = requirements.named("debian:12", "x86_64")
+SYSTEM = requirements.parse_system("debian:12", "x86_64")
 
 
 @pytest.fixture
@@ -35,10 +35,10 @@ def source(tmp_path: Path) -> Iterator[str]:
 def test_packages_come_with_their_dependencies(source: str, tmp_path: Path) -> None:
     root = AptRoot(tmp_path / "root", SYSTEM, source, DIRECT)
     root.update()
-    assert {each.file for each in root.needed(["app"])} == {"app_1%3a2.0_all.deb", "lib_1.5_all.deb"}
+    assert {each.file for each in root.find_missing_downloads(["app"])} == {"app_1%3a2.0_all.deb", "lib_1.5_all.deb"}
     root.fetch(["app"], lambda arrived: None)
-    assert root.needed(["app"]) == set()
-    files = root.index()
+    assert root.find_missing_downloads(["app"]) == set()
+    files = root.build_repository()
     assert list(files) == ["Packages", "app_2.0_all.deb", "lib_1.5_all.deb"]
 
     # as a host does it
@@ -48,7 +48,7 @@ def test_packages_come_with_their_dependencies(source: str, tmp_path: Path) -> N
         (place / name).write_bytes(path.read_bytes())
     index = base64.b64encode(gzip.compress(files["Packages"].read_bytes())).decode()
     program = (
-        script("operations/bundles/offline.sh", {"folder": str(place), "index": index})
+        render_script("operations/bundles/offline.sh", {"folder": str(place), "index": index})
         + 'package_source apt "$folder" "$index"\n'
     )
     subprocess.run(["sh", "-e"], input=program, text=True, check=True, capture_output=True)
@@ -72,16 +72,16 @@ def test_only_what_the_lists_have_gets_into_a_bundle(source: str, tmp_path: Path
     root.fetch(["app"], lambda arrived: None)
     archives = tmp_path / "root/var/cache/apt/archives"
     (archives / "app_1%3a1.9_all.deb").write_bytes(b"of an interrupted run, before the update")
-    assert list(root.index()) == ["Packages", "app_2.0_all.deb", "lib_1.5_all.deb"]
+    assert list(root.build_repository()) == ["Packages", "app_2.0_all.deb", "lib_1.5_all.deb"]
 
     (archives / "lib_1.5_all.deb").write_bytes(b"damaged")
     with pytest.raises(MesosctlError, match=r"lib_1\.5_all\.deb: the file is damaged"):
-        root.index()
-    assert root.needed(["app"])
+        root.build_repository()
+    assert root.find_missing_downloads(["app"])
 
 
 def test_a_package_that_is_not_there_is_named(source: str, tmp_path: Path) -> None:
     root = AptRoot(tmp_path / "root", SYSTEM, source, DIRECT)
     root.update()
     with pytest.raises(MesosctlError, match="Unable to locate package nothing"):
-        root.needed(["nothing"])
+        root.find_missing_downloads(["nothing"])

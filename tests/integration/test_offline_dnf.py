@@ -33,23 +33,23 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 def updated(folder: Path, server: str, path: str = "$releasever", key: str = "9", arch: str = "x86_64") -> DnfRoot:
     file = folder / "test.repo"
     file.write_text(f"[test]\nbaseurl={server}/{path}\ngpgkey={server}/{key}/key.asc\n{LAX}")
-    root = DnfRoot(folder / "some parts", requirements.named("rocky:9", arch), [file])
+    root = DnfRoot(folder / "some parts", requirements.parse_system("rocky:9", arch), [file])
     root.update()
     return root
 
 
 def fetched(root: DnfRoot, package: str = "app") -> dict[str, Path]:
     root.fetch([package], lambda arrived: None)
-    return root.index()
+    return root.build_repository()
 
 
 @pytest.mark.parametrize("arch", ["x86_64", "aarch64"])
 def test_packages_come_with_dependencies_and_keys(server: str, tmp_path: Path, arch: str) -> None:
     root = updated(tmp_path, server, arch=arch)
-    assert sorted(each.file for each in root.needed(["app"])) == FILES
+    assert sorted(each.file for each in root.find_missing_downloads(["app"])) == FILES
     files = fetched(root)
     assert list(files) == ["index.tar", *FILES]
-    assert root.needed(["app"]) == set()
+    assert root.find_missing_downloads(["app"]) == set()
     with tarfile.open(files["index.tar"]) as index:
         assert {"repodata/repomd.xml", "repodata/keys.asc"} <= set(index.getnames())
 
@@ -80,17 +80,17 @@ def test_rejects_a_damaged_download(server: str, tmp_path: Path) -> None:
     app = fetched(root)[FILES[1]]
     app.write_bytes(app.read_bytes()[:-20])
     with pytest.raises(MesosctlError, match="signature is not valid"):
-        root.index()
+        root.build_repository()
 
 
 @pytest.mark.parametrize(("name", "why"), [("nothing", "match: nothing"), ("broken", "nothing provides lost")])
 def test_names_a_missing_package(server: str, tmp_path: Path, name: str, why: str) -> None:
     with pytest.raises(MesosctlError, match=why):
-        updated(tmp_path, server).needed(["app", name])
+        updated(tmp_path, server).find_missing_downloads(["app", name])
 
 
 def test_variables_in_addresses(server: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(MesosctlError, match=r"(?s)404.*DNF_VAR_name"):
         updated(tmp_path, server, "$contentdir")
     monkeypatch.setenv("DNF_VAR_contentdir", "9")
-    assert updated(tmp_path, server, "$contentdir").needed(["app"])
+    assert updated(tmp_path, server, "$contentdir").find_missing_downloads(["app"])

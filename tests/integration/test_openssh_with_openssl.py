@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.engine.scripts import TELL, script
+from mesosctl.engine.scripts import TELL, render_script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.operations.parts import package_removals
 from mesosctl.resources.program import assemble
@@ -48,7 +48,7 @@ def run(root: Path, *body: str) -> PrintedValues:
     program = assemble([TELL, f"PATH={root}:$PATH limit=120\n", *body], nonce="n", write=False)
     answer = PrintedValues("n")
     for line in subprocess.check_output(["sh", "-s"], input=program, text=True).splitlines():
-        answer.line(line)
+        answer.add_line(line)
     assert answer.complete
     return answer
 
@@ -58,8 +58,8 @@ def run(root: Path, *body: str) -> PrintedValues:
     [("python", ("openssh-server", "openssl-libs"), "3.5 9.9"), ("tar", (), "3.0 8.7")],
 )
 def test_upgrades_are_foreseen_and_made_together(root: Path, name: str, upgraded: tuple[str], versions: str) -> None:
-    foreseen = package_removals.read(
-        run(root, script("operations/parts/package_removals.sh", {"manager": "dnf", "names": f"{name} other"}))
+    foreseen = package_removals.parse_answer(
+        run(root, render_script("operations/parts/package_removals.sh", {"manager": "dnf", "names": f"{name} other"}))
     )
     assert (foreseen.upgraded, foreseen.unforeseen) == (upgraded, ("other",))
     query = f"$(rpm -q --qf '%{{VERSION}} ' openssl-libs openssh-server)$(missing dnf {name})"
@@ -77,7 +77,9 @@ def test_a_bundle_must_have_openssh_to_upgrade_openssl(root: Path, rpms: Path, h
     # dnf would put the bundle's folders below its root
     (root / "root/tmp").symlink_to("/tmp")
     answer = run(
-        root, script("operations/bundles/offline.sh", {}), script("operations/bundles/offline_look.sh", values)
+        root,
+        render_script("operations/bundles/offline.sh", {}),
+        render_script("operations/bundles/offline_look.sh", values),
     )
     assert ("openssh-server" in "\n".join(answer.all("table"))) is has_openssh
     assert len(answer.all("conflict")) == (0 if has_openssh else 1)

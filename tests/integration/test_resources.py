@@ -18,8 +18,8 @@ import pytest
 
 from mesosctl.engine import rolling
 from mesosctl.engine.failure_causes import classify_failure
-from mesosctl.engine.scripts import TELL, script
-from mesosctl.facts import assumed
+from mesosctl.engine.scripts import TELL, render_script
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.lab import Lab
 from mesosctl.model.report import Status
@@ -292,7 +292,7 @@ def test_the_first_failure_ends_the_host_and_names_itself(box: Box) -> None:
     reader = box.run(wanted, APPLY)
     assert reader.failed
     assert reader.failed.message == "/srv/t/folder is a directory"
-    assert [result.resource for result in reader.skipped()] == ["file /srv/t/a", "file /srv/t/b"]
+    assert [result.resource for result in reader.list_skipped()] == ["file /srv/t/a", "file /srv/t/b"]
     assert box.sh("ls -A /srv/t") == "folder\n", "no temporary file is left"
 
 
@@ -367,7 +367,7 @@ def test_the_files_of_a_former_version_return(box: Box, tmp_path: Path) -> None:
     box.sh("cd /srv/t && echo theirs >there && echo theirs >real && ln -s real through")
     box.sh("cd /var/lib && mkdir mesosctl && cd mesosctl && mkdir upload original dirty")
     first, second = archive("old"), archive("new")
-    facts = dataclasses.replace(assumed("debian"), releases=frozenset({(first.path, first.sha256)}))
+    facts = dataclasses.replace(make_typical_facts("debian"), releases=frozenset({(first.path, first.sha256)}))
     old = [
         File(path="/srv/t/there", content="old\n", mode="0600", notify=("server",)),
         File(path="/srv/t/through", content="old\n"),
@@ -385,13 +385,15 @@ def test_the_files_of_a_former_version_return(box: Box, tmp_path: Path) -> None:
         File(path="/srv/t/fresh/er/new", content="new\n", notify=("agent",)),
         second,
     ]
-    back = former_version.bring_back(["agent", "server", "idle"])
+    back = former_version.make_restore_commands(["agent", "server", "idle"])
 
     box.statuses(old, APPLY)
     before, notes = box.snapshot("/srv/t"), sorted(box.sh("cat /var/lib/mesosctl/manifest").splitlines())
-    assert box.statuses([former_version.keep(new, facts, {})], APPLY) == ["changed"]
+    assert box.statuses([former_version.make_save_command(new, facts, {})], APPLY) == ["changed"]
     box.statuses(new, APPLY)
-    assert box.statuses([former_version.keep(new, facts, {})], APPLY) == ["ok"], "only what came first is kept"
+    assert box.statuses([former_version.make_save_command(new, facts, {})], APPLY) == ["ok"], (
+        "only what came first is kept"
+    )
     box.sh("rm -f /var/lib/mesosctl/dirty/*")
     assert box.statuses(back, PLAN) == ["pending", "pending", "ok", "pending"]
     assert box.statuses(back, APPLY) == ["changed", "changed", "ok", "changed"]
@@ -399,7 +401,7 @@ def test_the_files_of_a_former_version_return(box: Box, tmp_path: Path) -> None:
     assert sorted(box.sh("cat /var/lib/mesosctl/manifest").splitlines()) == notes
     assert box.sh("ls /var/lib/mesosctl/dirty").split() == ["agent", "server"]
     assert box.statuses(back, APPLY) == ["ok"] * 4
-    assert box.statuses([former_version.discard()], APPLY) == ["changed"]
+    assert box.statuses([former_version.make_discard_command()], APPLY) == ["changed"]
     assert box.statuses(back, PLAN) == ["ok"] * 4, "there is nothing to return to"
 
 
@@ -437,7 +439,7 @@ def test_service_restarts_only_when_what_it_reads_changed(box: Box) -> None:
         return box.sh("systemctl show -p MainPID --value testd")
 
     def is_restart_foreseen(*files: Resource) -> bool:
-        return rolling.member(box.run([*files, Service(name="testd", port=1)], RESTARTS)).restarts
+        return rolling.read_member_state(box.run([*files, Service(name="testd", port=1)], RESTARTS)).restarts
 
     try:
         assert box.statuses(service_example("1"), PLAN) == ["pending"] * 3
@@ -730,9 +732,9 @@ def test_packages_get_another_version_and_others_keep_theirs(box: Box, source: N
 
     def ask() -> HostPackages:
         answer = PrintedValues("x")
-        head = script("operations/upgrade/package_versions.sh", {"manager": "apt", "wanted": "ours="})
+        head = render_script("operations/upgrade/package_versions.sh", {"manager": "apt", "wanted": "ours="})
         for line in box.sh(assemble([TELL, head], nonce="x", write=False)).splitlines():
-            answer.line(line)
+            answer.add_line(line)
         return read(answer)
 
     box.statuses([OURS], APPLY)

@@ -310,7 +310,7 @@ def test_on_a_rather_full_disk_each_plan_names_the_entry_that_the_agent_then_del
         site.run("backup full.backup --volumes")
         site.run("volume export /full/db full.tar --yes")
         with (disk / "ballast").open("wb") as ballast:
-            os.posix_fallocate(ballast.fileno(), 0, DiskSpace.of(disk).room_until_full() - 6 * MB)
+            os.posix_fallocate(ballast.fileno(), 0, DiskSpace.measure(disk).room_until_full() - 6 * MB)
 
         restore = "restore full.backup --app /full/db --replace-volume"
         assert "of /older/db may be deleted" in site.run(restore, ExitCode.REFUSED)

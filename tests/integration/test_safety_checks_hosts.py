@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from mesosctl.engine.claim_conflicts import with_occupants
+from mesosctl.engine.claim_conflicts import add_occupants
 from mesosctl.engine.gather import gather
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.network import NetworkFacts
 from mesosctl.lab import Lab
 from mesosctl.model import (
@@ -83,7 +83,7 @@ def set_up(plain_host: Lab) -> Iterator[Callable[..., None]]:
         run(compile_program(resources, mode, nonce="f00dcafe", step_timeout=60))
 
     def set_up(made: Cluster, init: str = "systemd") -> None:
-        its = replace(assumed("debian"), init=init)
+        its = replace(make_typical_facts("debian"), init=init)
         modules = (mesos, mesos_service, marathon)
         resources = [item for module in modules for item in module.resources(made, HOST, its)]
         programs = [f"{made.mesos.prefix}/sbin/mesos-{name}" for name in ("master", "agent")]
@@ -107,7 +107,7 @@ def facts(lab: Lab, made: Cluster) -> Facts:
             line(text)
 
     # the addresses of these inventories are made up
-    return replace(with_occupants(made, HOST, gather(made, HOST, execute), execute), network=NetworkFacts())
+    return replace(add_occupants(made, HOST, gather(made, HOST, execute), execute), network=NetworkFacts())
 
 
 def refused(lab: Lab, made: Cluster) -> dict[str, str]:
@@ -116,8 +116,8 @@ def refused(lab: Lab, made: Cluster) -> dict[str, str]:
 
 
 def judged(made: Cluster, its: Facts) -> dict[str, str]:
-    everything = {host.name: assumed("debian") for host in made.hosts} | {"h1": its}
-    return {refusal.id: refusal.text for refusal in safety_checks.refusals(made, everything)}
+    everything = {host.name: make_typical_facts("debian") for host in made.hosts} | {"h1": its}
+    return {refusal.id: refusal.text for refusal in safety_checks.find_refusals(made, everything)}
 
 
 def changes(made: Cluster) -> dict[str, Cluster]:
@@ -166,7 +166,7 @@ def test_each_layout(plain_host: Lab, set_up: Callable[..., None], prefix: str, 
         assert refusal in judged(other, its)
     principal = replace(made, marathon=replace(made.marathon, flags={"mesos_authentication_principal": "m"}))
     assert judged(principal, its) == {}
-    alone = safety_checks.refusals(principal, {"h1": its})
+    alone = safety_checks.find_refusals(principal, {"h1": its})
     assert "marathon-principal" in [refusal.id for refusal in alone], "the other agents would tell the former one"
     changed = replace(  # what is in place counts, although the inventory names other places by now
         made,

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.engine.claim_conflicts import with_occupants
+from mesosctl.engine.claim_conflicts import add_occupants
 from mesosctl.engine.gather import gather
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.network import NetworkFacts
 from mesosctl.lab import Lab
 from mesosctl.model import Cluster, Host, Role, Zookeeper
@@ -81,7 +81,7 @@ def set_up(run: Callable[[str], str]) -> Iterator[Callable[..., None]]:
     used: list[list[Resource]] = []
 
     def set_up(made: Cluster, address: str) -> None:
-        used.append(zookeeper.resources(made, made.hosts[0], assumed("debian")))
+        used.append(zookeeper.resources(made, made.hosts[0], make_typical_facts("debian")))
         run(compile_program(used[-1], APPLY, nonce="f00dcafe", step_timeout=60))
         its = made.zookeeper
         start = f"ExecStart=/usr/bin/python3 {HERE}/server.py {address} {its.client_port} {ARGUMENTS}"
@@ -114,14 +114,14 @@ def facts(lab: Lab, made: Cluster) -> Facts:
 
     # the addresses of these inventories are made up
     return replace(
-        with_occupants(made, made.hosts[0], gather(made, made.hosts[0], execute), execute), network=NetworkFacts()
+        add_occupants(made, made.hosts[0], gather(made, made.hosts[0], execute), execute), network=NetworkFacts()
     )
 
 
 def refused(made: Cluster, its: Facts) -> list[str]:
     """The other hosts of the cluster are new."""
-    everything = {host.name: assumed("debian") for host in made.hosts} | {"h1": its}
-    return [refusal.id for refusal in safety_checks.refusals(made, everything)]
+    everything = {host.name: make_typical_facts("debian") for host in made.hosts} | {"h1": its}
+    return [refusal.id for refusal in safety_checks.find_refusals(made, everything)]
 
 
 @pytest.mark.parametrize("layout", LAYOUTS)

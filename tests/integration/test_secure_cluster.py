@@ -18,7 +18,7 @@ from kazoo.exceptions import NoAuthError
 from mesosctl.clients import endpoints
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import MOVING, Cluster, Host, Role
@@ -49,7 +49,7 @@ mesos:
   agent: {{port: {agent}, resources: {{cpus: 4, mem: 1024, ports: "[{first}-{last}]"}}, containerizers: [mesos]}}
 marathon: {{port: {marathon}, zk_path: /{path}/marathon, flags: {{zk_session_timeout: 20000}}}}
 """
-FACTS = assumed("debian")
+FACTS = make_typical_facts("debian")
 PROGRAMS = {"mesos-master": "master", "mesos-agent": "agent", "marathon": "marathon"}
 
 
@@ -65,7 +65,7 @@ class Hosts:
     def bootstrap(self) -> None:
         """Configure and restart one program after the other, as `mesosctl bootstrap` does."""
         cluster = load_inventory(self.inventory)
-        vault.keep(cluster)
+        vault.store_vault(cluster)
         self._zookeeper.kill()
         self._zookeeper.start(cluster)
         for host in cluster.hosts:
@@ -162,8 +162,10 @@ def hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Hosts]:
 
 def marathon(cluster: Cluster) -> MarathonClient:
     """Marathon as `mesosctl app` reaches it."""
-    login, authorities = endpoints.login(cluster), endpoints.authorities(cluster)
-    return MarathonClient([HttpServer(url, login=login, authorities=authorities) for url in endpoints.urls(cluster)])
+    login, authorities = endpoints.find_login(cluster), endpoints.get_ca_certificates(cluster)
+    return MarathonClient(
+        [HttpServer(url, login=login, authorities=authorities) for url in endpoints.list_marathon_urls(cluster)]
+    )
 
 
 def tasks(hosts: Hosts) -> dict[str, int]:
@@ -193,7 +195,7 @@ def give_data(cluster: Cluster) -> None:
         hosts=f"127.0.0.1:{cluster.zookeeper.client_port}", auth_data=[("digest", login) for login in logins]
     )
     client.start(timeout=WAIT_SECONDS)
-    Trees(client).give((cluster.mesos.zk_path, cluster.marathon.zk_path), logins)
+    Trees(client).transfer_ownership((cluster.mesos.zk_path, cluster.marathon.zk_path), logins)
     client.stop()
     client.close()
 
@@ -226,7 +228,7 @@ def test_three_masters_are_secure_from_the_start(hosts: Hosts) -> None:
     hosts.bootstrap()
     before = run_app(hosts)
     cluster = load_inventory(hosts.inventory)
-    assert [status(f"{url}/state") for url in endpoints.masters(cluster)] == [401] * 3
+    assert [status(f"{url}/state") for url in endpoints.list_master_urls(cluster)] == [401] * 3
     hosts.bootstrap()
     assert tasks(hosts) == before
 
@@ -239,13 +241,13 @@ def test_a_cluster_is_secured_and_rotated_without_losing_a_task(hosts: Hosts) ->
         switch(hosts, value)
         hosts.wait(lambda: tasks(hosts) == before)
     cluster = load_inventory(hosts.inventory)
-    for url in (*endpoints.urls(cluster), *endpoints.masters(cluster)):
-        assert status(f"{url}/v2/apps" if url in endpoints.urls(cluster) else f"{url}/state") == 401
+    for url in (*endpoints.list_marathon_urls(cluster), *endpoints.list_master_urls(cluster)):
+        assert status(f"{url}/v2/apps" if url in endpoints.list_marathon_urls(cluster) else f"{url}/state") == 401
         assert status(url.replace("https:", "http:")) == 0
     passwords = {cluster.vault.zookeeper} if cluster.vault else set()
     generations = 2
     while generations > 1:
-        generations = len(vault.advance(cluster).generations)
+        generations = len(vault.advance_rotation(cluster).generations)
         hosts.bootstrap()
         rotated = load_inventory(hosts.inventory)
         give_data(rotated)

@@ -242,10 +242,10 @@ def test_mesosctl_asks_such_programs_how_they_are(programs: Secure, form: str) -
         assert SECRET not in command
         return subprocess.run(["sh", "-c", command], capture_output=True, text=True, timeout=WAIT_SECONDS).stdout
 
-    assert '"slave/registered":1' in answer(mesos_service.agent_metrics(cluster, host))
-    assert answer(f"{mesos_service.registered(cluster, host)} && echo yes") == "yes\n"
-    assert '"master/slaves_active":1' in answer(mesos_service.master_metrics(cluster, host))
-    assert answer(mesos_service.standing(cluster, host)).strip() in ("leader", "follower")
+    assert '"slave/registered":1' in answer(mesos_service.build_agent_metrics_query(cluster, host))
+    assert answer(f"{mesos_service.build_registration_check(cluster, host)} && echo yes") == "yes\n"
+    assert '"master/slaves_active":1' in answer(mesos_service.build_master_metrics_query(cluster, host))
+    assert answer(mesos_service.build_leadership_query(cluster, host)).strip() in ("leader", "follower")
     assert mesos_service.master_address(cluster, host) == f"https://127.0.0.1:{programs.master_port}"
 
 

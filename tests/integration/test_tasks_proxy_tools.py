@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyUrl, Role, Secret
 from mesosctl.resources.types import Block, File
 from mesosctl.tasks.proxy import tools as proxy
@@ -103,7 +103,7 @@ class Bench:
 
 @pytest.fixture
 def facts() -> Facts:
-    return assumed("debian")
+    return make_typical_facts("debian")
 
 
 @pytest.fixture
@@ -191,7 +191,9 @@ def test_git_protocol(bench: Bench) -> None:
     assert bench.proxy.seen == []
 
 
-@pytest.mark.parametrize("facts", [replace(assumed("redhat"), os_id="centos", os_version="7")], ids=["centos7"])
+@pytest.mark.parametrize(
+    "facts", [replace(make_typical_facts("redhat"), os_id="centos", os_version="7")], ids=["centos7"]
+)
 def test_git_protocol_logs_in_with_a_socat_that_reads_no_file(bench: Bench, tmp_path: Path) -> None:
     """CentOS 7 has socat 1.7.3.2. This machine's stands in for it, without the option that 1.7.4 added."""
     socat, old = need("socat"), tmp_path / "old" / "socat"

@@ -25,7 +25,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.resources.program import assemble
 from mesosctl.transport import TransportError, own_login
 from mesosctl.transport import session as session_module
-from mesosctl.transport.prompts import asking_at
+from mesosctl.transport.prompts import share_prompts
 from mesosctl.transport.ssh import OnlyKey, SshConnection, SshTransport, WithoutOperatorKey
 from tests import processes
 from tests.integration.sshd import SSHD, Sshd, etc_locked, make_cluster, make_key, secret, user
@@ -54,7 +54,7 @@ def typing(*answers: str) -> Iterator[list[str]]:
         asked.append(prompt)
         return answers[len(asked) - 1]
 
-    with asking_at(terminal):
+    with share_prompts(terminal):
         yield asked
     assert len(asked) == len(answers)
 

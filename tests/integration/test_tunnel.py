@@ -15,7 +15,7 @@ import pytest
 
 from mesosctl.model import Host, Role
 from mesosctl.transport import TransportError, route, tunnel
-from mesosctl.transport.prompts import asking_at
+from mesosctl.transport.prompts import share_prompts
 from mesosctl.transport.route import Routes
 from tests.integration.sshd import Sshd, make_cluster, make_key
 from tests.integration.transports import key, make_sshd
@@ -159,7 +159,7 @@ def test_those_without_a_login_connect_directly_and_are_asked_for_nothing(networ
         asked.append(prompt)
         return ""
 
-    with asking_at(terminal):
+    with share_prompts(terminal):
         routes = network.routes(m1, m2)
         for host in (m1, m2):
             routes.dial(host.address, network.service(host)).close()

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.errors import ExitCode, MesosctlError
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inspection import orphaned_volumes
 from mesosctl.inspection.status import ClusterStatus
@@ -165,8 +165,8 @@ def orphan_all_volumes(store: Store) -> None:
 
 def orphans_by_doctor(store: Store) -> tuple[list[str], list[str]]:
     """The apps whose orphaned volumes are causes, and those that are warnings."""
-    facts = {"h1": replace(assumed("debian"), mesos=MesosFacts(volume_paths=("some",)))}
-    found = orphaned_volumes.find(store.context.cluster, facts, ClusterStatus(hosts=()))
+    facts = {"h1": replace(make_typical_facts("debian"), mesos=MesosFacts(volume_paths=("some",)))}
+    found = orphaned_volumes.find_orphaned(store.context.cluster, facts, ClusterStatus(hosts=()))
     return [volume.app for volume in found.awaited], [volume.app for volume in found.left_over]
 
 

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 from kazoo.client import KazooClient
 
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts import zookeeper as zookeeper_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inventory.load import load_inventory
@@ -61,7 +61,7 @@ class Server:
     def start(self, line: str, *, with_tls: bool) -> None:
         tarball = None if line in DEBIAN else Tarball(f"apache-zookeeper-{line}.tar.gz", "")
         self.cluster = replace(self.cluster, zookeeper=replace(self.cluster.zookeeper, tarball=tarball, tls=with_tls))
-        for resource in configuration.resources(self.cluster, self.host, assumed("debian")):
+        for resource in configuration.resources(self.cluster, self.host, make_typical_facts("debian")):
             if isinstance(resource, File):
                 path = self.data if resource.path.endswith("/myid") else self.folder
                 if resource.path.startswith(scripts.CLIENT_CONF):
@@ -82,7 +82,7 @@ class Server:
             self.process.wait()
 
     def wait_until_ready(self) -> None:
-        [unit] = service.resources(self.cluster, self.host, assumed("debian"))
+        [unit] = service.resources(self.cluster, self.host, make_typical_facts("debian"))
         assert isinstance(unit, Service)
         assert self.process
         wait_until_started(self.process, lambda: self.sh(unit.ready).returncode == 0, self.log)
@@ -103,8 +103,8 @@ class Server:
         """
         answer = PrintedValues("n")
         for line in self.sh(script).stdout.splitlines():
-            answer.line(line)
-        return replace(assumed("debian"), zookeeper=zookeeper_facts.read(answer))
+            answer.add_line(line)
+        return replace(make_typical_facts("debian"), zookeeper=zookeeper_facts.read(answer))
 
     def sh(self, script: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(["sh", "-c", self._moved(script)], capture_output=True, text=True)
@@ -150,10 +150,10 @@ def test_an_ensemble_starts_and_opens_sessions(line: str, servers: list[Server])
         with server.client() as client:
             client.sync("/")
             assert client.get("/mesos/log/replicas/1")[0] == b"kept"
-        probe = f"_srvr=$({service.srvr(server.cluster)}); ! {service.refuses_sessions(server.cluster, '_srvr')}"
-        before = server.sh(service.srvr(server.cluster)).stdout.partition("Zxid: ")[2].split()[0]
+        probe = f"_srvr=$({service.build_srvr_command(server.cluster)}); ! {service.build_session_refusal_test(server.cluster, '_srvr')}"
+        before = server.sh(service.build_srvr_command(server.cluster)).stdout.partition("Zxid: ")[2].split()[0]
         assert server.sh(probe).returncode == 0
-        after = server.sh(service.srvr(server.cluster)).stdout.partition("Zxid: ")[2].split()[0]
+        after = server.sh(service.build_srvr_command(server.cluster)).stdout.partition("Zxid: ")[2].split()[0]
         assert int(after, 16) > int(before, 16), "the probe's session is a transaction"
         assert server.facts().zookeeper.version.startswith(f"{line}.")
         assert (server.folder / "zookeeper.log").stat().st_size, server.log()
@@ -193,7 +193,7 @@ def test_a_server_of_34_without_a_snapshot_starts_with_a_newer_release(servers: 
     server = next(server for server in servers if server.facts().zookeeper.lacks_snapshot)
 
     server.stop()
-    [refusal] = zookeeper_versions.refusals(server.cluster, {server.host.name: server.facts()})
+    [refusal] = zookeeper_versions.find_refusals(server.cluster, {server.host.name: server.facts()})
     assert refusal.id == "zookeeper-snapshot"
     server.start("3.9", with_tls=False)
     with pytest.raises(AssertionError, match="No snapshot found"):
@@ -201,11 +201,11 @@ def test_a_server_of_34_without_a_snapshot_starts_with_a_newer_release(servers: 
 
     server.start("3.4", with_tls=False)
     server.wait_until_ready()
-    assert not list(zookeeper_versions.refusals(server.cluster, {server.host.name: server.facts()}))
+    assert not list(zookeeper_versions.find_refusals(server.cluster, {server.host.name: server.facts()}))
     [note] = snapshots.resources(server.facts())
     assert server.sh(f"! {note.check} && {note.apply} && {note.check}").returncode == 0
     server.stop()
-    assert not list(zookeeper_versions.refusals(server.cluster, {server.host.name: server.facts()}))
+    assert not list(zookeeper_versions.find_refusals(server.cluster, {server.host.name: server.facts()}))
     server.start("3.9", with_tls=False)
     server.wait_until_ready()
     assert TRUST in server.command_line()

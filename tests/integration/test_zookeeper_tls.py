@@ -111,7 +111,7 @@ def test_does_not_fall_back_to_plain_text(zookeeper, caplog):
 
 
 def opens_session(port, tls):
-    command = session.opens(f"address=127.0.0.1 port={port} tls={'1' if tls else ''}")
+    command = session.build_session_test(f"address=127.0.0.1 port={port} tls={'1' if tls else ''}")
     return subprocess.run(["sh", "-c", command], check=False).returncode == 0
 
 

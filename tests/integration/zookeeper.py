@@ -7,11 +7,11 @@ import socket
 import subprocess
 from pathlib import Path
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Role
 from mesosctl.tasks.zookeeper import tls
-from mesosctl.tasks.zookeeper.package import class_path
+from mesosctl.tasks.zookeeper.package import build_class_path
 from tests import needs
 from tests.ports import free_port
 from tests.waiting import ends_of_logs, wait_until_started
@@ -50,7 +50,7 @@ class ZooKeeper:
             "4lw.commands.whitelist=srvr\nmaxClientCnxns=0\n" + (self._install_tls(cluster) if cluster else "")
         )
         with (self._folder / "zookeeper.log").open("ab") as log:
-            classes = class_path(cluster, assumed("debian")) if cluster else _CLASSES
+            classes = build_class_path(cluster, make_typical_facts("debian")) if cluster else _CLASSES
             command = ["java", f"-Xmx{self._heap_mb}m", *_JAVA_OPTIONS, "-cp", classes, _SERVER, str(configuration)]
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
         wait_until_started(self._process, self._serves, lambda: ends_of_logs(self._folder))
@@ -73,9 +73,9 @@ class ZooKeeper:
 
     def _install_tls(self, cluster: Cluster) -> str:
         """Write the key and certificates, and return the lines for zoo.cfg."""
-        for file in tls.files(cluster, cluster.with_role(Role.ZOOKEEPER)[0]):
+        for file in tls.build_files(cluster, cluster.with_role(Role.ZOOKEEPER)[0]):
             (self._folder / Path(file.path).name).write_text(file.content)
-        lines = "".join(f"{name}={value}\n" for name, value in tls.settings(cluster).items())
+        lines = "".join(f"{name}={value}\n" for name, value in tls.build_settings(cluster).items())
         return lines.replace(CONF, str(self._folder))
 
     def _serves(self) -> bool:

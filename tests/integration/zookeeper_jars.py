@@ -15,7 +15,7 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from mesosctl.distribution.debian import mirrors
+from mesosctl.distribution.debian import find_mirrors
 from mesosctl.tasks.zookeeper.package import PACKAGE
 
 DEBIAN = {"3.4": "bullseye", "3.8": "bookworm", "3.9": "trixie"}
@@ -44,7 +44,7 @@ def jars(line: str) -> Path:
 def _of_debian(release: str, scratch: Path) -> Path:
     """The package with its dependencies, resolved by an apt that has its own state."""
     keyring = "/usr/share/keyrings/debian-archive-keyring.gpg"
-    (scratch / "sources.list").write_text(f"deb [signed-by={keyring}] {mirrors('debian')[0]} {release} main\n")
+    (scratch / "sources.list").write_text(f"deb [signed-by={keyring}] {find_mirrors('debian')[0]} {release} main\n")
     (scratch / "status").touch()
     for name in ("lists/partial", "archives/partial", "parts"):
         (scratch / name).mkdir(parents=True)

@@ -14,10 +14,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, BinaryIO, ClassVar
 
-from mesosctl.distribution.debian import package_source
+from mesosctl.distribution.debian import find_package_source
 from mesosctl.lab import ImageKind, image
-from mesosctl.lab.docker import engine
-from mesosctl.lab.state import locked
+from mesosctl.lab.docker import ensure_engine
+from mesosctl.lab.state import hold_machine_lock
 from tests.machines.machine import Machine
 
 ANSWER_SECONDS = 20
@@ -57,9 +57,9 @@ class Database(ABC):
         }
 
     def load_image(self) -> None:
-        tag, base = f"mesosctl-test-shop:{self.RECIPE.name}", image.tags(package_source())[ImageKind.PLAIN]
-        with locked("labs", lambda: None):
-            docker = engine(lambda text: None)
+        tag, base = f"mesosctl-test-shop:{self.RECIPE.name}", image.compute_tags(find_package_source())[ImageKind.PLAIN]
+        with hold_machine_lock("labs", lambda: None):
+            docker = ensure_engine(lambda text: None)
             build = docker.command("build", "--network=host", f"--build-arg=BASE={base}", "-t", tag, str(self.RECIPE))
             subprocess.run(build, env={**os.environ, "DOCKER_BUILDKIT": "0"}, check=True)
 

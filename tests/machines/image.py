@@ -16,9 +16,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from mesosctl.lab import ImageKind
-from mesosctl.lab.docker import DockerEngine, engine
-from mesosctl.lab.image import discard, ensure
-from mesosctl.lab.state import MACHINE_STATE, locked
+from mesosctl.lab.docker import DockerEngine, ensure_engine
+from mesosctl.lab.image import ensure_debian_image, remove_build_folder
+from mesosctl.lab.state import MACHINE_STATE, hold_machine_lock
 
 TAG = "mesosctl-machine"
 FOLDER = MACHINE_STATE / "machines"
@@ -54,10 +54,10 @@ class Image:
 
 def image() -> Image:
     """The image that the present recipe makes, built first where it is missing."""
-    with locked("labs", lambda: None):
-        docker = engine(lambda text: None)
-        base = ensure(docker, ImageKind.BAKED, lambda text: None)
-    with locked("machines", lambda: None):
+    with hold_machine_lock("labs", lambda: None):
+        docker = ensure_engine(lambda text: None)
+        base = ensure_debian_image(docker, ImageKind.BAKED, lambda text: None)
+    with hold_machine_lock("machines", lambda: None):
         kernel = subprocess.run(["linux.uml", "--version"], check=True, capture_output=True).stdout
         recipe = [base.encode(), INSTALL.encode(), SETUP.read_bytes(), BOOT.read_bytes(), LABEL.encode(), kernel]
         digest = hashlib.sha256(b"\0".join(recipe)).hexdigest()[:12]
@@ -65,7 +65,7 @@ def image() -> Image:
         if not found.path.exists():
             FOLDER.mkdir(mode=0o700, exist_ok=True)
             for outdated in FOLDER.iterdir():
-                discard(outdated) if outdated.is_dir() else outdated.unlink()
+                remove_build_folder(outdated) if outdated.is_dir() else outdated.unlink()
             _build(base, found)
         return found
 
@@ -75,8 +75,8 @@ def _build(base: str, made: Image) -> None:
     with TemporaryDirectory(dir=FOLDER, prefix="root-") as folder:
         root = Path(folder, "root")
         root.mkdir()
-        with locked("labs", lambda: None):  # the last lab to go would stop the engine
-            docker = engine(lambda text: None)
+        with hold_machine_lock("labs", lambda: None):  # the last lab to go would stop the engine
+            docker = ensure_engine(lambda text: None)
             _run(docker.command("build", "--network", "host", "--force-rm", "--tag", TAG, "-"), recipe)
             _unpack(docker, root)
         _run(["cp", "--recursive", f"{MODULES}/.", str(root / "usr/lib/modules")])

@@ -14,8 +14,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from mesosctl.lab.machine import routes
-from mesosctl.lab.state import locked
+from mesosctl.lab.machine import list_routed_networks
+from mesosctl.lab.state import hold_machine_lock
 from tests.machines.image import Image
 from tests.waiting import wait_until_started
 
@@ -166,8 +166,8 @@ def machines(names: Sequence[str], image: Image, folder: Path) -> Iterator[list[
 
 def _bridge(name: str) -> ipaddress.IPv4Network:
     """Makes a bridge that has the first address of a subnet which this machine has no route to yet."""
-    with locked("machines-network", lambda: None):
-        used = routes()
+    with hold_machine_lock("machines-network", lambda: None):
+        used = list_routed_networks()
         subnet = next(net for net in NETWORKS.subnets(new_prefix=24) if not any(net.overlaps(each) for each in used))
         _ip("link", "add", name, "type", "bridge")
         _ip("address", "add", f"{subnet[1]}/24", "dev", name)

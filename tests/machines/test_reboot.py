@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 
 from mesosctl.errors import ExitCode
-from mesosctl.lab.docker import engine
+from mesosctl.lab.docker import ensure_engine
 from mesosctl.lab.image import ensure_nginx
-from mesosctl.lab.state import locked
+from mesosctl.lab.state import hold_machine_lock
 from tests.machines.conftest import Site, SiteFactory
 from tests.waiting import eventually
 
@@ -138,8 +138,8 @@ def test_a_task_that_takes_too_much_memory(site: Site, tmp_path: Path) -> None:
 
 
 def test_a_container_of_docker(site: Site) -> None:
-    with locked("labs", lambda: None):
-        docker = engine(lambda text: None)
+    with hold_machine_lock("labs", lambda: None):
+        docker = ensure_engine(lambda text: None)
         image = ensure_nginx(docker, lambda text: None)
     load = [*site.lab.host(AGENT).ssh_command(), f"docker load --quiet && docker tag {image} nginx"]
     with subprocess.Popen(docker.command("save", image), stdout=subprocess.PIPE) as save:

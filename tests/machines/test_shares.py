@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 
 import mesosctl
-from mesosctl.lab.docker import engine
+from mesosctl.lab.docker import ensure_engine
 from mesosctl.lab.image import ensure_nginx
-from mesosctl.lab.state import locked
+from mesosctl.lab.state import hold_machine_lock
 from tests.cluster import shares
 from tests.cluster.shares import PATIENCE, SharedHost, call
 from tests.integration.marathon import alone
@@ -88,8 +88,8 @@ def start_agent(machine: Machine, master_port: int) -> None:
 
 
 def load_nginx(machine: Machine) -> None:
-    with locked("labs", lambda: None):
-        docker = engine(lambda text: None)
+    with hold_machine_lock("labs", lambda: None):
+        docker = ensure_engine(lambda text: None)
         name = ensure_nginx(docker, lambda text: None)
     load = [*machine.ssh_command(), f"docker load --quiet && docker tag {name} nginx"]
     with subprocess.Popen(docker.command("save", name), stdout=subprocess.PIPE) as save:

@@ -66,7 +66,7 @@ def installed(lab: Lab, host: str, scratch: Path) -> Iterator[None]:
     def sh(script: str, stdin: bytes | None = None) -> None:
         lab.exec(host, ["sh", "-ec", script], stdin=stdin).check_returncode()
 
-    release = bundled.bundle(_PLATFORM, scratch).path
+    release = bundled.ensure_bundle(_PLATFORM, scratch).path
     sh(f"mkdir {FOLDER}; touch {REFUSED}; tar -xz -C {FOLDER} --strip-components=1", release.read_bytes())
     sh(f"cat >{FOLDER}/program.py", Path(__file__).with_name("program.py").read_bytes())
     for role in ("master", "agent"):

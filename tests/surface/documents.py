@@ -147,7 +147,7 @@ def _tour(lab: Lab, folder: Path, third: str) -> Iterator[str]:
 
 def _prepare(lab: Lab, folder: Path, second: str) -> None:
     """Write the files that the tour reads."""
-    inventory = yaml.safe_load(lab.inventory_text()) | {"proxy": {"http": "http://127.0.0.1:9"}}
+    inventory = yaml.safe_load(lab.read_inventory()) | {"proxy": {"http": "http://127.0.0.1:9"}}
     inventory["marathon"] = {"secrets": True}
     h2 = {"address": second, "roles": ["agent"]}
     monitor = inventory["hosts"]["h1"] | {"roles": [*inventory["hosts"]["h1"]["roles"], "monitoring"]}

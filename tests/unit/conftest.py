@@ -75,7 +75,7 @@ def no_waiting_for_the_disk():
 @pytest.fixture(autouse=True, scope="package")
 def each_passphrase_is_stretched_once():
     """That takes half a second, and tests open the same backup many times."""
-    derive, derived = sealed._keys, {}
+    derive, derived = sealed._derive_keys, {}
 
     def remembered(passphrase, salt):
         inputs = (passphrase.reveal(), salt, sealed.COST)
@@ -84,5 +84,5 @@ def each_passphrase_is_stretched_once():
         return derived[inputs]
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(sealed, "_keys", remembered)
+        patch.setattr(sealed, "_derive_keys", remembered)
         yield

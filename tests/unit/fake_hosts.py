@@ -10,8 +10,8 @@ from unittest.mock import Mock
 from mesosctl.engine import run
 from mesosctl.engine.host_program import HostProgram
 from mesosctl.engine.lock_holder import Holder, LockedError
-from mesosctl.facts import Facts, assumed
-from mesosctl.facts.extras import Extra, without
+from mesosctl.facts import Facts, make_typical_facts
+from mesosctl.facts.extras import Extra, mark_not_gathered
 from mesosctl.resources.types import Obstacle
 from mesosctl.transport import TransportError, ssh
 from mesosctl.transport.host_key_scan import HostKeyScan, State
@@ -20,7 +20,7 @@ from mesosctl.transport.host_keys import HostKey
 
 @dataclass
 class FakeHost:
-    facts: Facts = field(default_factory=lambda: assumed("debian"))
+    facts: Facts = field(default_factory=lambda: make_typical_facts("debian"))
     resources: dict = field(default_factory=dict)
     lock: str = ""
     is_up: bool = True
@@ -51,11 +51,11 @@ class FakeHosts(dict):
         monkeypatch.setattr(run, "gather", self._gather)
         monkeypatch.setattr(run, "HostProgram", self._program)
         monkeypatch.setattr(run.ApplyingRun, "_upload", lambda *_: None)
-        monkeypatch.setattr("mesosctl.distribution.bundled.ensure", lambda cluster, facts: cluster)
-        monkeypatch.setattr("mesosctl.operations.parts.package_removals.with_packages", self._adding("packages"))
-        monkeypatch.setattr("mesosctl.operations.gate.with_occupants", self._adding("occupants"))
+        monkeypatch.setattr("mesosctl.distribution.bundled.attach_bundles", lambda cluster, facts: cluster)
+        monkeypatch.setattr("mesosctl.operations.parts.package_removals.add_package_facts", self._adding("packages"))
+        monkeypatch.setattr("mesosctl.operations.gate.add_occupants", self._adding("occupants"))
         monkeypatch.setattr("mesosctl.operations.access.host_trust.scan", self._scan)
-        monkeypatch.setattr("mesosctl.operations.setup.preflight.findings", lambda *_: self.check_results)
+        monkeypatch.setattr("mesosctl.operations.setup.preflight.run_all_checks", lambda *_: self.check_results)
 
     def __missing__(self, name):
         self[name] = FakeHost()
@@ -99,7 +99,7 @@ class FakeHosts(dict):
     def _gather(self, cluster, host, execute, *, lock=None, deep=False, **_):
         self._reach(host.name).take_lock(host.name, lock)
         self.gathered.append(host.name)
-        return without(self[host.name].facts, *([Extra.PACKAGES] if deep else Extra))
+        return mark_not_gathered(self[host.name].facts, *([Extra.PACKAGES] if deep else Extra))
 
     def _adding(self, name):
         def add(cluster, host, facts, execute):

@@ -94,7 +94,7 @@ class FakeWorkload:
         monkeypatch.setattr(after, "time", self)
         monkeypatch.setattr(after, "POLL_SECONDS", 10.0)
         cluster = load_inventory(Path("inventory.yaml"))
-        vault.keep(cluster)
+        vault.store_vault(cluster)
         for host in cluster.hosts:
             self._install(host)
 
@@ -115,7 +115,7 @@ class FakeWorkload:
             self.apps[id]["diagnosis"] |= {"status": "waiting", "message": "no agent offers resources"}
 
     def _install(self, host):
-        services = frozenset(component.service for component in components.of(host))
+        services = frozenset(component.service for component in components.list_components(host))
         marathon = Configured(runtime="bundled", flags={"secret_keys": "keys"}) if "marathon" in services else None
         fake = self.hosts[host.name]
         fake.facts = dataclasses.replace(

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from mesosctl.inventory.editions import EDITIONS
 from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.spec_lists import LISTS
-from mesosctl.inventory.yaml_text import flow
+from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model.host import HOST
 from mesosctl.settings.kinds import ListOf, MapOf
 from mesosctl.settings.section import Overrides, Section, Variants
@@ -79,11 +79,11 @@ def defaults(path, key) -> Iterator[str]:
     if key.required:
         yield "required"
     elif not isinstance(key.kind, Section) and key.default not in (None, (), {}):
-        yield f"`{flow(key.default)}`"
+        yield f"`{format_flow(key.default)}`"
     for number, edition in EDITIONS.items():
         for default in edition:
             if default.key == path:
-                yield f"edition {number}: `{flow(default.value)}`"
+                yield f"edition {number}: `{format_flow(default.value)}`"
             elif isinstance(key.kind, MapOf) and default.key.startswith(f"{path}."):
                 yield f"edition {number}: `{default.path[-1]}: {default.value}`"
 
@@ -98,7 +98,7 @@ def every_key() -> str:
     lines = ["name: demo", "hosts:"]
     for name, values in HOSTS.items():
         keys = [key for key in HOST.keys.values() if name == "node1" or key.name in values]
-        lines += [f"  {name}:", *(f"    {key.name}: {flow(values.get(key.name, key.default))}" for key in keys)]
+        lines += [f"  {name}:", *(f"    {key.name}: {format_flow(values.get(key.name, key.default))}" for key in keys)]
     for key in INVENTORY.keys.values():
         if key.name not in ("name", "hosts", *LISTS.values()):
             lines += with_default(key, "")
@@ -111,4 +111,4 @@ def with_default(key, indent) -> Iterator[str]:
         for inner in key.kind.keys.values():
             yield from with_default(inner, indent + "  ")
     else:
-        yield f"{indent}{key.name}: {key.example if key.required else flow(key.default)}"
+        yield f"{indent}{key.name}: {key.example if key.required else format_flow(key.default)}"

@@ -278,4 +278,4 @@ class MovingCluster:
         monkeypatch.setattr(ClusterApis, "marathon", self.marathon)
         monkeypatch.setattr(ClusterApis, "master", lambda apis: self.master)
         monkeypatch.setattr(ClusterApis, "trash", lambda apis: SimpleNamespace(holdings=self._holdings))
-        monkeypatch.setattr(Drain, "_read", lambda drain: self._workloads())
+        monkeypatch.setattr(Drain, "_fetch_workloads", lambda drain: self._workloads())

@@ -21,7 +21,7 @@ def assert_each_check_stops(line, mesosctl, hosts):
     hosts.clear()
     hosts.update(original_hosts)
     hosts.written.clear()
-    checks = safety_checks.protecting(written)
+    checks = safety_checks.select_checks(written)
     for check in checks:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(safety_checks, "CHECKS", [replace(check, find=lambda survey: [DANGER])])

@@ -77,7 +77,7 @@ class RememberingHosts(FakeHosts):
         facts, files = super()._gather(cluster, host, *arguments, **options), self.files(host.name)
         answer = PrintedValues("n")
         for key, value in _told(files):
-            answer.line(f"n {key} {value}")
+            answer.add_line(f"n {key} {value}")
         services = frozenset(item.name for item in self[host.name].resources.values() if isinstance(item, Service))
         return replace(
             facts,
@@ -151,7 +151,7 @@ class Machine:
 
     def import_(self, contents):
         self._enter()
-        control_machine.apply(list(control_machine.changes(contents, self.inventory)), contents, self.inventory)
+        control_machine.apply(list(control_machine.plan_import(contents, self.inventory)), contents, self.inventory)
 
     def _enter(self):
         self._monkeypatch.chdir(self._home)
@@ -166,7 +166,7 @@ class Team:
         self.hosts = RememberingHosts(monkeypatch)
         master = Mock(**{"find.return_value": None, "agents.return_value": [], "tasks.return_value": []})
         monkeypatch.setattr(ClusterApis, "master", lambda apis: master)
-        monkeypatch.setattr("mesosctl.operations.access.secure._give_data", Mock())
+        monkeypatch.setattr("mesosctl.operations.access.secure._update_zookeeper_acls", Mock())
         monkeypatch.setattr("mesosctl.operations.hosts.replace.scan", lambda *_: [])
         # No ZooKeeper runs on fake hosts, so the only data could be on the server that is down.
         checks = [check for check in safety_checks.CHECKS if not check.name.startswith("ZooKeeper")]
@@ -175,7 +175,7 @@ class Team:
         monkeypatch.setattr(users, "STEP", replace(users.STEP, resources=logins.resources))
         self.anna, self.ben, self.ci = (Machine(folder / name, monkeypatch) for name in ("anna", "ben", "ci"))
         self.machines = (self.anna, self.ben, self.ci)
-        monkeypatch.setattr("mesosctl.transport.host_key_scan.verifiable", lambda cluster, hosts: hosts)
+        monkeypatch.setattr("mesosctl.transport.host_key_scan.select_verifiable_hosts", lambda cluster, hosts: hosts)
         self.anna.run("hosts trust -y")
         if is_set_up:
             self.anna.run("bootstrap -y")

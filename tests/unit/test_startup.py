@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.inventory.initial import initial, targets
+from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.security import vault
 from tests.bench.startup import inventory
@@ -74,7 +74,10 @@ def test_app_list_of_a_secured_cluster_loads_no_library_for_certificates(
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.delenv("MESOSCTL_STATE", raising=False)
     file = tmp_path / "inventory.yaml"
-    file.write_text(initial("one", targets(["127.0.0.1"]), secure=True) + f"marathon: {{port: {closed_port}}}\n")
-    vault.keep(load_inventory(file))
+    file.write_text(
+        generate_inventory("one", parse_given_hosts(["127.0.0.1"]), secure=True)
+        + f"marathon: {{port: {closed_port}}}\n"
+    )
+    vault.store_vault(load_inventory(file))
     imported = imported_by_app_list("-i", str(file))
     assert imported & HEAVY == {"yaml"}

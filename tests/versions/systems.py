@@ -17,8 +17,8 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from mesosctl.distribution.debian import inherited_settings, mirrors
-from mesosctl.lab.image import MERGED_USR, discard
+from mesosctl.distribution.debian import find_mirrors, read_download_settings
+from mesosctl.lab.image import MERGED_USR, remove_build_folder
 
 PROGRAMS = ("haproxy", "unbound", "dehydrated", "openssl", "curl")
 """The packages under test."""
@@ -64,7 +64,7 @@ class System:
             if not root.exists():
                 unfinished = root.with_suffix(".new")
                 if unfinished.exists():
-                    discard(unfinished)
+                    remove_build_folder(unfinished)
                 _mmdebstrap(*options, self.release, str(unfinished), *sources)
                 unfinished.rename(root)
         return root
@@ -97,14 +97,14 @@ class System:
         """The options of mmdebstrap, and apt's sources."""
         packages = [f"{name}/{self.older_release}" if name in self.older_programs else name for name in PROGRAMS]
         options = ["--mode=root", "--format=directory", "--variant=essential", "--dpkgopt=force-unsafe-io"]
-        options += [f"--aptopt={setting}" for setting in inherited_settings().splitlines()]
+        options += [f"--aptopt={setting}" for setting in read_download_settings().splitlines()]
         if self.release == "bookworm":
             options.append(f"--hook-dir={MERGED_USR.with_name('merged-usr')}")
         if self.rust_coreutils:
             packages.append("rust-coreutils")
             options.append(f"--customize-hook={_USE_RUST_COREUTILS}")
         options.append(f"--include={','.join((*packages, *TOOLS))}")
-        archive = mirrors("debian")[0]
+        archive = find_mirrors("debian")[0]
         return options, [f"deb {archive} {release} main" for release in (self.release, self.older_release) if release]
 
 

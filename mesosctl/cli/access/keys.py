@@ -11,7 +11,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ReportView, final_report
+from mesosctl.cli.cluster_view import ReportView, get_final_report
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, run_options, yes_option
 from mesosctl.cli.output import key_list
 from mesosctl.cli.screen import render
@@ -79,7 +79,7 @@ class KeyRotationView(ReportView[Plan, RotatedKeys]):
 
     def show_advice(self, plan: Plan, outcome: RotatedKeys | None, code: ExitCode) -> None:
         """If any host has failed, print which keys are in use now, and what the operator must do to finish."""
-        report = final_report(plan, outcome)
+        report = get_final_report(plan, outcome)
         if not (outcome and report and report.failed):
             return
 
@@ -136,6 +136,6 @@ def show(inventory: Path, options: RunOptions) -> None:
     if run.report.interrupted:
         raise KeyboardInterrupt
 
-    render(listing, options.output, text=key_list.show, document=key_list.document)
-    for warning in key_list.warnings(listing, session.cluster.name):
+    render(listing, options.output, text=key_list.show_keys, document=key_list.build_document)
+    for warning in key_list.list_warnings(listing, session.cluster.name):
         session.warn(warning)

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ClusterView, final_report
+from mesosctl.cli.cluster_view import ClusterView, get_final_report
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -21,24 +21,24 @@ from mesosctl.cli.common import (
     run_options_with_stages,
     yes_option,
 )
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output import summary
-from mesosctl.cli.output.rotation import pause_option, paused_lines
-from mesosctl.cli.output.status_table import login_lines
+from mesosctl.cli.output.rotation import format_pause_message, pause_option
+from mesosctl.cli.output.status_table import format_login_hints
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import Report
-from mesosctl.operations.access.secure import Rotated, Secure, SecureChange, SecurePlan, not_rotated
+from mesosctl.operations.access.secure import Rotated, Secure, SecureChange, SecurePlan, list_unrotated_passwords
 
 EXPORT = "mesosctl state export FILE, to keep a copy of the new keys"
 """The next step that is suggested after new keys have been created."""
 
 
 @click.command(short_help="Turn on passwords and TLS, even in a running cluster.")
-@documented("secure")
+@with_output_document("secure")
 @inventory_option
 @dry_run_option
 @click.option("--rotate", is_flag=True, help="Replace the certificate authority, certificates and generated passwords.")
@@ -84,25 +84,25 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
 
     def show_plan(self, plan: SecurePlan, *, dry_run: bool) -> None:
         self.show_changes(plan, diffs=dry_run)
-        _announce(self.cluster, self.change, plan)
+        _describe_plan(self.cluster, self.change, plan)
 
     def show_result(self, plan: SecurePlan, outcome: Rotated | None) -> None:
         """Print how to continue a paused rotation, or else the result, how to log in, and the next step."""
         if outcome and outcome.is_paused:
-            for line in paused_lines(self.cluster, "secure --rotate"):
+            for line in format_pause_message(self.cluster, "secure --rotate"):
                 echo(line, wrap=True)
             return
 
-        if report := self._report(plan, outcome):
-            summary.show(report, self.session.options)
+        if report := self._get_report(plan, outcome):
+            summary.show_summary(report, self.session.options)
         if self.exit_code(plan, outcome) is ExitCode.OK:
-            for line in login_lines(replace(self.cluster, secure=True)):
+            for line in format_login_hints(replace(self.cluster, secure=True)):
                 echo(line, wrap=True)
             echo(f"\nNext: {EXPORT if self.makes_keys and not self.dry_run else 'mesosctl status'}", wrap=True)
 
     def exit_code(self, plan: SecurePlan, outcome: Rotated | None) -> ExitCode:
-        if report := self._report(plan, outcome):
-            return summary.exit_code(report)
+        if report := self._get_report(plan, outcome):
+            return summary.choose_exit_code(report)
         return ExitCode.CHANGES_PENDING if self.dry_run else ExitCode.OK
 
     def document(self, plan: SecurePlan | None, outcome: Rotated | None) -> Fields:
@@ -118,24 +118,24 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         elif plan:
             has_finished = outcome or self.dry_run or not plan.pending
             if has_finished:
-                report = self._report(plan, outcome)
-                fields |= summary.document(report) if report else {}
+                report = self._get_report(plan, outcome)
+                fields |= summary.build_document(report) if report else {}
         return fields
 
-    def _report(self, plan: SecurePlan, outcome: Rotated | None) -> Report | None:
+    def _get_report(self, plan: SecurePlan, outcome: Rotated | None) -> Report | None:
         """Return the report of what has changed on the hosts, or None.
 
         Only a plain bootstrap has a single report. Turning security on and rotating take several runs over the hosts.
         """
-        return final_report(plan, outcome) if self.change is SecureChange.BOOTSTRAP else None
+        return get_final_report(plan, outcome) if self.change is SecureChange.BOOTSTRAP else None
 
 
-def _announce(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> None:
+def _describe_plan(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> None:
     """Print what the command is going to change, and how often the services will restart."""
     name = cluster.name
     if change is SecureChange.ROTATE:
         echo(f"This will replace the certificate authority, certificates and generated passwords of {name}.", wrap=True)
-        if unrotated := not_rotated(cluster):
+        if unrotated := list_unrotated_passwords(cluster):
             echo(f"These will stay valid; replace them yourself: {', '.join(unrotated)}", wrap=True)
         echo("Services will restart one at a time, three times. Tasks will keep running.", wrap=True)
         if not cluster.can(Capability.TWO_PASSWORDS):

@@ -13,17 +13,17 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ClusterView, final_report
+from mesosctl.cli.cluster_view import ClusterView, get_final_report
 from mesosctl.cli.common import (
     RunOptions,
     dry_run_option,
     inventory_only_option,
+    print_table,
     run_options_without,
-    table,
     yes_option,
 )
-from mesosctl.cli.envelope import conclude, documented
-from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.envelope import conclude, with_output_document
+from mesosctl.cli.output.summary import choose_exit_code
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.clients import endpoints
@@ -51,7 +51,7 @@ def user() -> None:
 
 
 @user.command(short_help="Add a login, and print what its owner needs to connect.")
-@documented("user add")
+@with_output_document("user add")
 @click.argument("name")
 @click.option("--level", type=click.Choice(LEVELS), required=True, help="What the login may do.")
 @click.option("--group", "groups", multiple=True, metavar="ID", help="A group that deploy may change; repeatable.")
@@ -89,11 +89,11 @@ class UserView(ClusterView[UserPlan, Outcome]):
     """The exit code and the JSON or YAML document that `user add` and `user remove` have in common."""
 
     def exit_code(self, plan: UserPlan, outcome: Outcome | None) -> ExitCode:
-        report = final_report(plan, outcome)
-        return exit_code(report) if report else ExitCode.CHANGES_PENDING
+        report = get_final_report(plan, outcome)
+        return choose_exit_code(report) if report else ExitCode.CHANGES_PENDING
 
     def document(self, plan: UserPlan | None, outcome: Outcome | None) -> Fields:
-        fields: Fields = {"user": _document(plan.user)} if plan else {}
+        fields: Fields = {"user": _make_user_document(plan.user)} if plan else {}
         if outcome and outcome.report:
             fields["missing_on"] = sorted(outcome.report.failures)
         return fields
@@ -110,15 +110,17 @@ class AddUserView(UserView):
         name = plan.user.name
         # The plan asks a question only if it replaces an existing user.
         if plan.question:
-            echo(f"{name} will get a new password and the level {_rights(plan.user)}. The old one will stop working.")
+            echo(
+                f"{name} will get a new password and the level {_describe_rights(plan.user)}. The old one will stop working."
+            )
         elif dry_run:
-            echo(f"{name} will be added with the level {_rights(plan.user)}.")
+            echo(f"{name} will be added with the level {_describe_rights(plan.user)}.")
 
     def show_outcome(self, plan: UserPlan, outcome: Outcome) -> None:
         assert outcome.report
         name = plan.user.name
-        echo(f"Added {name} with the level {_rights(plan.user)}.")
-        _introduce(self.cluster, name, self.generated_password)
+        echo(f"Added {name} with the level {_describe_rights(plan.user)}.")
+        _show_connection_instructions(self.cluster, name, self.generated_password)
         if plan.user.level == "deploy" and not self.cluster.hardening.task_user:
             echo(f'\nApps run as root by default here, so the commands of {name} need "user": "nobody".')
         _show_failures(outcome.report, f"{name} cannot log in there yet", "mesosctl bootstrap")
@@ -128,15 +130,15 @@ class AddUserView(UserView):
         if outcome:
             fields |= {
                 "password": self.generated_password,
-                "marathons": _marathons(self.cluster),
-                "masters": endpoints.masters(self.cluster),
-                "ca": endpoints.authorities(self.cluster),
+                "marathons": _list_marathon_urls(self.cluster),
+                "masters": endpoints.list_master_urls(self.cluster),
+                "ca": endpoints.get_ca_certificates(self.cluster),
             }
         return fields
 
 
 @user.command(short_help="Remove a login, and close its connections.")
-@documented("user remove")
+@with_output_document("user remove")
 @click.argument("name")
 @inventory_only_option
 @dry_run_option
@@ -160,18 +162,18 @@ class RemoveUserView(UserView):
 
     def show_plan(self, plan: UserPlan, *, dry_run: bool) -> None:
         if dry_run or not self.yes:
-            echo(f"{plan.user.name}, with the level {_rights(plan.user)}, will no longer be able to log in.")
+            echo(f"{plan.user.name}, with the level {_describe_rights(plan.user)}, will no longer be able to log in.")
 
     def show_outcome(self, plan: UserPlan, outcome: Outcome) -> None:
         assert outcome.report
         name = plan.user.name
-        if exit_code(outcome.report) is ExitCode.OK:
+        if choose_exit_code(outcome.report) is ExitCode.OK:
             echo(f"Removed {name}.")
         _show_failures(outcome.report, f"{name} can still log in there", f"mesosctl user remove {name}")
 
 
 @user.command("list")
-@documented("user list")
+@with_output_document("user list")
 @inventory_only_option
 @host_options
 def list_(inventory: Path, options: RunOptions) -> ExitCode:
@@ -183,26 +185,32 @@ def list_(inventory: Path, options: RunOptions) -> ExitCode:
             (account.name, account.level, " ".join(account.groups), account.changed[:16].replace("T", " "))
             for account in users
         )
-        table([("NAME", "LEVEL", "GROUPS", "CHANGED (UTC)"), *rows])
+        print_table([("NAME", "LEVEL", "GROUPS", "CHANGED (UTC)"), *rows])
     elif not session.cluster.can(Capability.USERS):
         echo(f"{session.cluster.name} has no users, which need the bundled runtime")
     else:
         echo(f"{session.cluster.name} has no users. Add one: mesosctl user add NAME --level LEVEL")
-    return conclude(ExitCode.OK, lambda: {"cluster": session.cluster.name, "users": list(map(_document, users))})
+    return conclude(
+        ExitCode.OK, lambda: {"cluster": session.cluster.name, "users": list(map(_make_user_document, users))}
+    )
 
 
-def _marathons(cluster: Cluster) -> list[str]:
-    return endpoints.urls(cluster) if cluster.with_role(Role.MARATHON) else []
+def _list_marathon_urls(cluster: Cluster) -> list[str]:
+    return endpoints.list_marathon_urls(cluster) if cluster.with_role(Role.MARATHON) else []
 
 
-def _introduce(cluster: Cluster, name: str, password: str | None) -> None:
+def _show_connection_instructions(cluster: Cluster, name: str, password: str | None) -> None:
     """Print the shell commands with which a new user sets up a machine that has neither the inventory nor SSH access.
 
     They save the CA's certificate, and set the variables for the user, the password and Marathon's address. `password`
     is None if it should not be shown.
     """
-    marathons = _marathons(cluster)
-    masters, authorities, file = endpoints.masters(cluster), endpoints.authorities(cluster), f"{cluster.name}-ca.pem"
+    marathons = _list_marathon_urls(cluster)
+    masters, authorities, file = (
+        endpoints.list_master_urls(cluster),
+        endpoints.get_ca_certificates(cluster),
+        f"{cluster.name}-ca.pem",
+    )
 
     warning = "The password will not be shown again. " if password else ""
     echo(f"{warning}On a laptop or in a CI job:\n")
@@ -215,7 +223,7 @@ def _introduce(cluster: Cluster, name: str, password: str | None) -> None:
 
     echo(f"\nThe same login opens the pages: {' and '.join(marathons[:1] + masters[:1])}")
     routes = Routes(cluster)
-    if any(routes.way(host) is not Way.DIRECT for host in cluster.with_role(Role.MARATHON)):
+    if any(routes.find_way(host) is not Way.DIRECT for host in cluster.with_role(Role.MARATHON)):
         echo(
             "From outside the cluster's network, use the inventory and an SSH login instead of MESOSCTL_MARATHON. "
             "`mesosctl status` then shows the way to the pages.",
@@ -234,9 +242,9 @@ def _show_failures(report: Report, consequence: str, command: str) -> None:
         echo(f"The change has not reached {hosts}: {consequence}.\n  → to finish it, run: {command}", err=True)
 
 
-def _rights(user: UserRecord) -> str:
+def _describe_rights(user: UserRecord) -> str:
     return f"{user.level} in {', '.join(user.groups)}" if user.groups else user.level
 
 
-def _document(user: UserRecord) -> dict[str, object]:
+def _make_user_document(user: UserRecord) -> dict[str, object]:
     return {"name": user.name, "level": user.level, "groups": list(user.groups), "changed": user.changed}

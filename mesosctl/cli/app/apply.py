@@ -10,16 +10,16 @@ import click
 
 from mesosctl.cli.app.options import force_option, release_options, rollback_option
 from mesosctl.cli.common import yes_option
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.jobs import ApplyJobsView
-from mesosctl.cli.output.verdict import accept_mistake_option, findings_document
+from mesosctl.cli.output.verdict import accept_mistake_option, build_findings_document
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan, definitions_to_apply
+from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan, read_definitions_to_apply
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome
 from mesosctl.operations.apps.jobs import JobApplied
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
@@ -28,7 +28,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
 
 
 @click.command(short_help="Create or replace apps, pods and groups from files; roll back if that fails.")
-@documented("app apply")
+@with_output_document("app apply")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(allow_dash=True))
 @rollback_option
 @click.option("--prune", is_flag=True, help="Then destroy all other apps and pods in the groups that the files define.")
@@ -56,7 +56,7 @@ def apply(
     omits get their defaults, except the number of instances. A release that keeps crashing, stays unhealthy, cannot be
     placed or is not served fails early with the reason, and is rolled back. That never releases a persistent volume.
     """
-    definitions, jobs = definitions_to_apply(files)
+    definitions, jobs = read_definitions_to_apply(files)
     operation = ApplyApps(
         definitions=definitions,
         jobs=jobs,
@@ -94,15 +94,15 @@ class ApplyView(AppsView[ApplyPlan]):
         document = super().document(plan, outcome)
         if plan and plan.jobs:
             document["jobs"] = self._jobs.document(plan.jobs, None)["jobs"]
-            document["findings"] = [*findings_document(plan.verdict), *findings_document(plan.jobs.verdict)]
+            document["findings"] = [*build_findings_document(plan.verdict), *build_findings_document(plan.jobs.verdict)]
         return document
 
     def show_changes(self, plan: ApplyPlan, *, dry_run: bool) -> None:
         """Print what happens to each group, app and pod, and mention it if `--prune` has found nothing to destroy."""
         for group in plan.groups:
-            echo(f"the group {group.id} {will(dry_run)} {_group_change(group)}", escape=True)
+            echo(f"the group {group.id} {will(dry_run)} {_describe_group_change(group)}", escape=True)
         super().show_changes(plan, dry_run=dry_run)
-        if plan.pruned_groups and not plan.of_kind(ChangeKind.DESTROY):
+        if plan.pruned_groups and not plan.select_changes(ChangeKind.DESTROY):
             echo(f"Pruning {', '.join(plan.pruned_groups)}: nothing to destroy", escape=True)
 
     def show_change(self, plan: ApplyPlan, change: SpecChange, *, dry_run: bool) -> bool:
@@ -126,14 +126,14 @@ class ApplyView(AppsView[ApplyPlan]):
             echo(f"  a rollback has suspended it, and it {will(dry_run)} be resumed", escape=True)
         return True
 
-    def own_fields(self, plan: ApplyPlan) -> Fields:
+    def build_command_fields(self, plan: ApplyPlan) -> Fields:
         return {"groups": [group.id for group in plan.groups]}
 
-    def own_app_fields(self, plan: ApplyPlan, change: SpecChange) -> Fields:
+    def build_app_fields(self, plan: ApplyPlan, change: SpecChange) -> Fields:
         return {"old_secrets": list(plan.old_secrets.get(change.id, ()))}
 
 
-def _group_change(group: GroupChange) -> str:
+def _describe_group_change(group: GroupChange) -> str:
     """Return the end of the sentence "the group ID will …"."""
     if group.after or group.before:
         return f"depend on {', '.join(group.after) or 'nothing'}"

@@ -2,7 +2,7 @@
 
 Each command builds an operation from `operations/apps`, and runs it with a "view" that prints its plan and its
 progress. A view's `show_change` prints what happens to the app. It returns True if the consequences that Marathon
-predicts should be listed below that. `own_app_fields` adds fields to the app's entry in the JSON or YAML output.
+predicts should be listed below that. `build_app_fields` adds fields to the app's entry in the JSON or YAML output.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import click
 from mesosctl.cli.app.options import deployment_options, force_option, release_options, rollback_option, waiting_options
 from mesosctl.cli.common import needless_yes_option
 from mesosctl.cli.connection import complete_id, id_argument
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.verdict import accept_mistake_option
@@ -29,7 +29,7 @@ from mesosctl.support.text import plural
 
 
 @click.command()
-@documented("app scale")
+@with_output_document("app scale")
 @id_argument
 @click.argument("instances", metavar="N", type=click.IntRange(min=0))
 @force_option
@@ -62,12 +62,12 @@ class ScaleView(AppsView[AppsPlan]):
             echo(f"{change.id} already has {plural(change.instances_after, 'instance')}", escape=True)
         return dry_run
 
-    def own_app_fields(self, plan: AppsPlan, change: SpecChange) -> Fields:
+    def build_app_fields(self, plan: AppsPlan, change: SpecChange) -> Fields:
         return {"instances_before": change.instances_before, "instances": change.instances_after}
 
 
 @click.command(short_help="Replace all instances of an app; undo that if the new ones fail.")
-@documented("app restart")
+@with_output_document("app restart")
 @id_argument
 @rollback_option
 @force_option
@@ -97,12 +97,12 @@ class RestartView(AppsView[RestartPlan]):
             echo(f"{change.id}: {plural(change.instances_before, 'instance')} would be replaced", escape=True)
         return False
 
-    def own_app_fields(self, plan: RestartPlan, change: SpecChange) -> Fields:
+    def build_app_fields(self, plan: RestartPlan, change: SpecChange) -> Fields:
         return {"instances": change.instances_before}
 
 
 @click.command(short_help="Kill one instance of an app; Marathon replaces it.")
-@documented("app kill")
+@with_output_document("app kill")
 @id_argument
 @click.argument("name", metavar="INSTANCE")
 @deployment_options
@@ -124,12 +124,12 @@ class KillView(AppsView[KillPlan]):
             echo(f"{plan.instance.task} on {plan.instance.host} would be killed", escape=True)
         return False
 
-    def own_app_fields(self, plan: KillPlan, change: SpecChange) -> Fields:
+    def build_app_fields(self, plan: KillPlan, change: SpecChange) -> Fields:
         return {"instance": plan.instance.task}
 
 
 @click.command()
-@documented("app update")
+@with_output_document("app update")
 @id_argument
 @click.argument("changes", metavar="FILE|KEY=VALUE...", nargs=-1, required=True)
 @click.option("--replace", is_flag=True, help="Reset fields that the file omits to their defaults.")

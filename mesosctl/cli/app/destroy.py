@@ -10,7 +10,7 @@ import click
 from mesosctl.cli.app.options import deployment_options, force_option
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.connection import complete_id
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import show_consequences
 from mesosctl.cli.perform import perform_on_marathon
@@ -22,7 +22,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
 
 
 @click.command(short_help="Destroy apps: stop their instances and delete their definitions.")
-@documented("app destroy")
+@with_output_document("app destroy")
 @click.argument("ids", metavar="ID...", nargs=-1, required=True, shell_complete=complete_id)
 @click.option("-g", "--group", is_flag=True, help="The ids are groups: destroy all their apps and pods.")
 @yes_option
@@ -56,5 +56,5 @@ class DestroyView(AppsView[DestroyPlan]):
                 echo(f"{id} {will(dry_run)} be destroyed", escape=True)
                 show_consequences(plan.verdict, id, dry_run=dry_run)
 
-    def own_fields(self, plan: DestroyPlan) -> Fields:
+    def build_command_fields(self, plan: DestroyPlan) -> Fields:
         return {"groups": list(plan.groups)}

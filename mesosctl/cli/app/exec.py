@@ -11,11 +11,11 @@ import click
 
 from mesosctl.cli.app.terminal import attach, has_terminal
 from mesosctl.cli.common import dry_run_option
-from mesosctl.cli.connection import announce, connection_options, id_argument
-from mesosctl.cli.screen import echo, would
+from mesosctl.cli.connection import announce_cluster, connection_options, id_argument
+from mesosctl.cli.screen import echo, show_would_change
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.exec import SHELL, CannotRunError, exec_target
+from mesosctl.operations.apps.exec import SHELL, CannotRunError, find_exec_target
 from mesosctl.support.text import printable
 
 
@@ -71,11 +71,11 @@ def exec_(
       mesosctl app exec shop -c db -- pg_dump shop > shop.sql
     """
     try:
-        target = exec_target(connection, id, instance=instance, container=container, agent_user=agent_user)
+        target = find_exec_target(connection, id, instance=instance, container=container, agent_user=agent_user)
         if dry_run:
-            return would(printable(f"run {shlex.join(command) or 'a shell'} in {target.place}"))
+            return show_would_change(printable(f"run {shlex.join(command) or 'a shell'} in {target.place}"))
         if not quiet:
-            announce(connection)
+            announce_cluster(connection)
             if target.had_choice:
                 echo(f"In {target.place}", escape=True, err=True)
         return attach(target.open(), command or SHELL, terminal=has_terminal() if tty is None else tty)

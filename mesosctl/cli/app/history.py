@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.cli.common import output_option, table
+from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import connection_options, id_argument
-from mesosctl.cli.output.times import age_of
+from mesosctl.cli.output.times import format_age
 from mesosctl.cli.screen import echo, render
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.diff import contrast
-from mesosctl.inspection.apps.history import AppPast, SpecVersion, past_of
+from mesosctl.inspection.apps.diff import format_contrast
+from mesosctl.inspection.apps.history import AppPast, SpecVersion, fetch_history
 
 if TYPE_CHECKING:
     from mesosctl.clients.answers import EventAnswer
@@ -41,41 +41,43 @@ MOST_DIFFERENCES = 5
 @connection_options
 def history(id: str, limit: int, output: str, connection: ClusterConnection) -> None:
     """List the versions of an app or a pod with who changed what, and what happened to its instances; newest first."""
-    render(past_of(connection, id, limit), output, text=_show, document=_document)
+    render(fetch_history(connection, id, limit), output, text=_show_history, document=_make_document)
 
 
-def _show(past: AppPast) -> None:
+def _show_history(past: AppPast) -> None:
     if past.versions:
-        rows = [row for version in past.versions for row in _version_rows(version)]
-        table([("VERSION", "AGE", "BY", "FAILURES", "CHANGE"), *rows])
+        rows = [row for version in past.versions for row in _make_version_rows(version)]
+        print_table([("VERSION", "AGE", "BY", "FAILURES", "CHANGE"), *rows])
     if past.versions and past.events:
         echo()
     if past.events:
-        table([("TIME", "AGE", "BY", "EVENT"), *(_event_row(event.answer) for event in past.events)])
+        print_table([("TIME", "AGE", "BY", "EVENT"), *(_make_event_row(event.answer) for event in past.events)])
 
 
-def _version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
+def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
     """Yield the table rows of one version. The first has all columns, and each further one has another changed
     field.
     """
-    lines = [f"{change.field}: {' → '.join(contrast(change.now, change.wanted))}" for change in version.differences]
+    lines = [
+        f"{change.field}: {' → '.join(format_contrast(change.now, change.wanted))}" for change in version.differences
+    ]
     if len(lines) > MOST_DIFFERENCES:
         lines[MOST_DIFFERENCES - 1 :] = [f"and {len(lines) - MOST_DIFFERENCES + 1} more fields"]
     if not lines or version.change == "rolled-back":
         lines.insert(0, version.change.replace("-", " ") or "oldest stored version")
 
-    yield version.version, age_of(version.version), version.by or "-", "yes" if version.failed else "-", lines[0]
+    yield version.version, format_age(version.version), version.by or "-", "yes" if version.failed else "-", lines[0]
     for line in lines[1:]:
         yield "", "", "", "", line
 
 
-def _event_row(event: EventAnswer) -> tuple[str, ...]:
+def _make_event_row(event: EventAnswer) -> tuple[str, ...]:
     is_host_missing = event.host and event.host not in event.message
     message = f"{event.message} on {event.host}" if is_host_missing else event.message
-    return event.time, age_of(event.time), event.by or "-", message
+    return event.time, format_age(event.time), event.by or "-", message
 
 
-def _document(past: AppPast) -> dict[str, object]:
+def _make_document(past: AppPast) -> dict[str, object]:
     """Return the JSON or YAML output. It lists the changed fields without their values, which may be secrets."""
     versions = [
         {

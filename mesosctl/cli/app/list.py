@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 import click
 
-from mesosctl.cli.common import output_option, table
+from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.screen import echo, render
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -27,43 +27,43 @@ _HEADING = ("ID", "STATUS", "INSTANCES", "HEALTHY", "CPUS", "MEM", "RUNS")
 @connection_options
 def list_(label: str | None, part: str | None, output: str, connection: ClusterConnection) -> None:
     """List the apps and pods, and why one is failing, waiting, unhealthy or not served."""
-    render(list_apps(connection, label=label, part=part), output, text=_show, document=_document)
+    render(list_apps(connection, label=label, part=part), output, text=_show_apps, document=_make_document)
 
 
-def _document(apps: Sequence[ListedApp]) -> dict[str, object]:
+def _make_document(apps: Sequence[ListedApp]) -> dict[str, object]:
     return {f"{kind}s": [app.document for app in apps if app.kind == kind] for kind in ("app", "pod")}
 
 
-def _show(apps: Sequence[ListedApp]) -> None:
+def _show_apps(apps: Sequence[ListedApp]) -> None:
     """Print the table of apps, and below it a note for each app that has a problem or is being deployed."""
     if not apps:
         echo("no apps")
         return
 
     apps = sorted(apps, key=lambda app: app.state.id)
-    rows = [_HEADING, *map(_row, apps)]
+    rows = [_HEADING, *map(_make_row, apps)]
     # Shorten the last column, the command, so that each row fits on one line.
     other_columns_width = sum(max(len(row[column]) for row in rows) + 2 for column in range(len(_HEADING) - 1))
     room = max(shutil.get_terminal_size((120, 40)).columns - other_columns_width, 20)
-    table([(*row[:-1], _cut(printable(row[-1]), room)) for row in rows])
+    print_table([(*row[:-1], _truncate(printable(row[-1]), room)) for row in rows])
 
-    if notes := [_note(app) for app in apps if app.state.cause or app.state.progress]:
+    if notes := [_make_note(app) for app in apps if app.state.cause or app.state.progress]:
         echo("\n".join(["", *notes]), escape=True)
 
 
-def _row(app: ListedApp) -> tuple[str, ...]:
+def _make_row(app: ListedApp) -> tuple[str, ...]:
     state = app.state
     healthy = f"{state.healthy}/{state.wanted}" if state.checked else "-"
     instances = f"{state.running}/{state.wanted}"
     return state.id, state.status, instances, healthy, f"{app.cpus:.10g}", f"{app.mem:.10g}", app.runs
 
 
-def _note(app: ListedApp) -> str:
+def _make_note(app: ListedApp) -> str:
     """Return the line that says what is wrong with an app, or else how far its deployment is."""
     state = app.state
     old = f" ({plural(state.outdated, 'old instance')} still running)" if state.outdated else ""
     return f"{state.id}: {state.cause or state.progress}{old}"
 
 
-def _cut(text: str, room: int) -> str:
+def _truncate(text: str, room: int) -> str:
     return text if len(text) <= room else f"{text[: room - 1]}…"

@@ -69,20 +69,20 @@ def logs(
 
     id = absolute(id)
     with suggesting(connection, id):
-        stream = LogStream(connection.logs(agent_user), id, names, instance or "", follows=follow)
+        stream = LogStream(connection.open_logs(agent_user), id, names, instance or "", follows=follow)
     if stream.is_empty and not follow:
         what = f"{id} has no {'such instance' if instance else 'instances'}"
-        raise MesosctlError(what, fix=f"see why: {connection.command(f'show {id}')}")
+        raise MesosctlError(what, fix=f"see why: {connection.format_command(f'show {id}')}")
 
-    _show(stream.last(lines))
+    _print_lines(stream.read_last_lines(lines))
     if follow:
         with suppress(KeyboardInterrupt):
-            _show(stream.following())
+            _print_lines(stream.follow_new_lines())
         return ExitCode.OK
     return ExitCode.FAILED if stream.has_failed else ExitCode.OK
 
 
-def _show(items: Iterable[LogLines | MesosctlError]) -> None:
+def _print_lines(items: Iterable[LogLines | MesosctlError]) -> None:
     """Print lines of output and any errors in reading them.
 
     By default two files are read, stdout and stderr. The lines of the second go to our own standard error.
@@ -91,12 +91,12 @@ def _show(items: Iterable[LogLines | MesosctlError]) -> None:
         if isinstance(item, MesosctlError):
             echo(f"mesosctl: {item}", escape=True, err=True)
             continue
-        prefix = _label(item) if item.needs_label else ""
+        prefix = _make_label(item) if item.needs_label else ""
         for line in item.lines:
             echo(f"{prefix}{line}", err=item.file_number > 0)
 
 
-def _label(lines: LogLines) -> str:
+def _make_label(lines: LogLines) -> str:
     """Return the prefix that identifies a task. It is red for a crashed one, and otherwise has a colour based on its
     id.
     """

@@ -26,20 +26,22 @@ rollback_option = click.option(
 )
 
 
-def _seconds_option(name: str, default: float, help: str, minimum: float = 0) -> Callable[[Any], Any]:
+def _make_seconds_option(name: str, default: float, help: str, minimum: float = 0) -> Callable[[Any], Any]:
     seconds = click.FloatRange(min=minimum)
     return click.option(name, type=seconds, default=default, show_default=True, metavar="SECONDS", help=help)
 
 
-_patience_option = _seconds_option(
+_patience_option = _make_seconds_option(
     "--patience",
     _DEFAULTS.patience,
     "How long an instance may stay unplaced or unserved, or unhealthy beyond its check's grace period and interval.",
 )
-_stable_option = _seconds_option(
+_stable_option = _make_seconds_option(
     "--stable", _DEFAULTS.stable, "How long the new instances must keep running before the release has succeeded."
 )
-_timeout_option = _seconds_option("--timeout", _DEFAULTS.timeout, "How long to wait for the deployment.", minimum=0.1)
+_timeout_option = _make_seconds_option(
+    "--timeout", _DEFAULTS.timeout, "How long to wait for the deployment.", minimum=0.1
+)
 _quiet_option = click.option("-q", "--quiet", is_flag=True, help="Print only errors and warnings.")
 _wait_option = click.option(
     "--wait/--no-wait", default=True, show_default=True, help="Return when the deployment is complete."

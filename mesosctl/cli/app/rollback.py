@@ -13,10 +13,10 @@ import click
 from mesosctl.cli.app.options import deployment_options, force_option, release_options
 from mesosctl.cli.common import needless_yes_option, yes_option
 from mesosctl.cli.connection import id_argument
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.diffs import show_diff
-from mesosctl.cli.output.times import ago
+from mesosctl.cli.output.times import format_ago
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.screen import Fields, echo
@@ -36,7 +36,7 @@ _EFFECTS_OF_CANCELLING = {
 
 
 @click.command(short_help="Roll an app back to its previous version.")
-@documented("app rollback")
+@with_output_document("app rollback")
 @id_argument
 @click.option("--to", metavar="VERSION", help="A version of `app history`, or a part that only it contains.")
 @accept_mistake_option
@@ -68,17 +68,20 @@ class AppRollbackView(AppsView[AppRollbackPlan]):
         if not plan.pending:
             echo(f"{change.id} already has the definition of version {plan.version}", escape=True)
             return False
-        echo(f"{change.id} {will(dry_run)} be rolled back to version {plan.version}{ago(plan.version)}:", escape=True)
+        echo(
+            f"{change.id} {will(dry_run)} be rolled back to version {plan.version}{format_ago(plan.version)}:",
+            escape=True,
+        )
         # Skip the diff's header. A real run shows only the changed lines, without their context.
         show_diff(line for line in change.diff[2:] if dry_run or line[0] in "+-")
         return True
 
-    def own_app_fields(self, plan: AppRollbackPlan, change: SpecChange) -> Fields:
+    def build_app_fields(self, plan: AppRollbackPlan, change: SpecChange) -> Fields:
         return {"version": plan.version}
 
 
 @click.command(short_help="Cancel a deployment, and roll back its changes.")
-@documented("app cancel")
+@with_output_document("app cancel")
 @id_argument
 @click.option("--keep", is_flag=True, help="Do not roll back: keep the new definition, and all instances as they are.")
 @yes_option
@@ -92,7 +95,7 @@ def cancel(
     persistent volumes. Asks first if it destroys an app, or if the deployment also changes others.
     """
     operation = CancelDeployment(name=id, keeps=keep, options=options)
-    view = CancelView(quiet=quiet, suggest=connection.command)
+    view = CancelView(quiet=quiet, suggest=connection.format_command)
     return perform_on_marathon(operation, view, connection, dry_run=dry_run, yes=yes, quiet=quiet)
 
 

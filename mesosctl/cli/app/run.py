@@ -9,7 +9,7 @@ import click
 
 from mesosctl.cli.app.options import force_option, release_options
 from mesosctl.cli.common import needless_yes_option
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform_on_marathon
@@ -19,12 +19,12 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.events import AppsOutcome
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import ReleasePlan
-from mesosctl.operations.apps.run import RunApps, definitions_to_run
+from mesosctl.operations.apps.run import RunApps, read_definitions_to_run
 from mesosctl.operations.apps.tracking import WaitOptions
 
 
 @click.command(short_help="Create apps, pods or groups from definitions, a command or an image.")
-@documented("app run")
+@with_output_document("app run")
 @click.argument("files", metavar="[FILE]...", nargs=-1, type=click.Path(allow_dash=True))
 @click.option("--id", metavar="ID", help="Use this id instead of the definition's.")
 @click.option("--instances", type=click.IntRange(min=0), metavar="N", help="Number of instances.")
@@ -62,13 +62,13 @@ def run(
     left alone. If it exists and differs, nothing is changed, the difference is shown and the exit code is 4: use
     `app apply` or `app update`.
     """
-    definitions = definitions_to_run(files, id=id, instances=instances, cmd=cmd, image=image, port=port)
+    definitions = read_definitions_to_run(files, id=id, instances=instances, cmd=cmd, image=image, port=port)
     operation = RunApps(definitions=definitions, options=options, force=force, accepted=accepted, container_port=port)
-    view = RunView(quiet=quiet, port_hint="" if files or port else _port_hint(cmd, image))
+    view = RunView(quiet=quiet, port_hint="" if files or port else _make_port_hint(cmd, image))
     return perform_on_marathon(operation, view, connection, dry_run=dry_run, quiet=quiet)
 
 
-def _port_hint(cmd: str | None, image: str | None) -> str:
+def _make_port_hint(cmd: str | None, image: str | None) -> str:
     """Return the caveat to print below the app's address: it works only if the program listens on the assigned port.
 
     Returns "" if the command evidently uses that port.
@@ -88,7 +88,7 @@ class RunView(AppsView[ReleasePlan]):
     def show_change(self, plan: ReleasePlan, change: SpecChange, *, dry_run: bool) -> bool:
         """Print whether an app or pod is created or already exists, and return whether a line was printed."""
         # If anything exists with a different definition, the command is refused, and the refusal shows the differences.
-        if plan.of_kind(ChangeKind.UPDATE):
+        if plan.select_changes(ChangeKind.UPDATE):
             return False
         if change.kind is ChangeKind.CREATE:
             echo(f"{change.id} {will(dry_run)} be created", escape=True)

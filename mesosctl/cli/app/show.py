@@ -11,13 +11,13 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli.common import output_option, table
+from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import connection_options, id_argument
-from mesosctl.cli.output.app_access import access_lines, excerpt_lines, warning_lines
-from mesosctl.cli.output.times import age_of, ago
-from mesosctl.cli.screen import echo, render, yaml_text
+from mesosctl.cli.output.app_access import format_access, format_access_warnings, format_log_excerpt
+from mesosctl.cli.output.times import format_age, format_ago
+from mesosctl.cli.screen import echo, format_yaml, render
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.details import AppDetails, details, stored_version, version_names
+from mesosctl.inspection.apps.details import AppDetails, fetch_details, fetch_stored_version, list_version_names
 from mesosctl.shared.marathon_model.single_instance import MAY_RUN_TWICE, NEVER_TWICE
 
 COLOURS = {
@@ -42,38 +42,43 @@ COLOURS = {
 def show(id: str, version: str | None, output: str, connection: ClusterConnection) -> None:
     """Show an app or a pod: its URLs, its instances and their addresses, what is wrong and why, and its definition."""
     if version is None:
-        render(details(connection, id, with_output=output == "text"), output, text=_show, document=_document)
+        render(
+            fetch_details(connection, id, with_output=output == "text"),
+            output,
+            text=_show_details,
+            document=_make_document,
+        )
     elif version == "all":
         render(
-            version_names(connection, id),
+            list_version_names(connection, id),
             output,
             text=lambda names: echo("\n".join(names), escape=True),
             document=lambda names: {"versions": names},
         )
     else:
         render(
-            stored_version(connection, id, version),
+            fetch_stored_version(connection, id, version),
             output,
-            text=lambda stored: echo(yaml_text(stored.definition).rstrip(), escape=True),
+            text=lambda stored: echo(format_yaml(stored.definition).rstrip(), escape=True),
             document=lambda stored: {stored.kind: stored.definition},
         )
 
 
-def _document(app: AppDetails) -> dict[str, object]:
+def _make_document(app: AppDetails) -> dict[str, object]:
     return {app.kind: app.document, "queue": app.queue_document}
 
 
-def _show(app: AppDetails) -> None:
+def _show_details(app: AppDetails) -> None:
     """Print an app's status, URLs, volumes, warnings, problems and instances, and finally its definition."""
     state = app.state
     echo(f"{state.id}  {state.status}, {state.summary}", escape=True, colour=COLOURS.get(state.status))
-    echo(f"version {state.version}{ago(state.version)}", escape=True)
+    echo(f"version {state.version}{format_ago(state.version)}", escape=True)
 
-    for line in access_lines(app.access):
+    for line in format_access(app.access):
         echo(line, escape=True)
     for volume in app.access.volumes:
         echo(f"volume: {volume.path} on {volume.host} ({volume.size:g} MB)", escape=True)
-    for line in warning_lines(app.access):
+    for line in format_access_warnings(app.access):
         echo(line, escape=True, colour="yellow")
     if app.may_run_twice:
         echo(f"warning: {MAY_RUN_TWICE}; {NEVER_TWICE}", escape=True, colour="yellow")
@@ -84,7 +89,7 @@ def _show(app: AppDetails) -> None:
 
     echo()
     non_empty_fields = {name: value for name, value in app.definition.items() if value not in ({}, [], None)}
-    echo(yaml_text(non_empty_fields).rstrip(), escape=True)
+    echo(format_yaml(non_empty_fields).rstrip(), escape=True)
 
 
 def _show_deployments_and_problems(app: AppDetails) -> None:
@@ -103,9 +108,9 @@ def _show_deployments_and_problems(app: AppDetails) -> None:
 
     if state.failure:
         echo(f"last failure: {state.failure}", escape=True, colour="red")
-        echo(f"  {state.failure.task}{ago(state.failure.at)}", escape=True)
+        echo(f"  {state.failure.task}{format_ago(state.failure.at)}", escape=True)
     if app.excerpt:
-        for heading, lines in excerpt_lines(app.excerpt):
+        for heading, lines in format_log_excerpt(app.excerpt):
             for line in (heading, *lines):
                 echo(f"  {line}", escape=True)
 
@@ -121,11 +126,11 @@ def _show_instances(app: AppDetails) -> None:
     for instance in instances:
         health = {True: "healthy", False: "unhealthy", None: "-"}[instance.healthy]
         task_state = instance.state.removeprefix("TASK_").lower() + (", old" if instance.outdated else "")
-        age = age_of(instance.since)
+        age = format_age(instance.since)
         addresses = " ".join(app.addresses[instance.task]) or instance.host
         rows.append((instance.task, task_state, health, addresses, f"{age} ago" if age else ""))
     echo()
-    table(rows, fold=1)
+    print_table(rows, fold=1)
 
 
 def _show_replaced_tasks(app: AppDetails) -> None:
@@ -136,4 +141,4 @@ def _show_replaced_tasks(app: AppDetails) -> None:
     echo("Replaced, but possibly still running:", colour="yellow")
     for task in app.replaced:
         fate = "it will be killed if its host returns" if task.given_up else "it may stay if its host returns"
-        echo(f"  {task.id} on {task.host}, lost{ago(task.unreachable_since)}; {fate}", escape=True)
+        echo(f"  {task.id} on {task.host}, lost{format_ago(task.unreachable_since)}; {fate}", escape=True)

@@ -45,42 +45,42 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
     resize_pipe, report_resize = os.pipe()
     os.set_blocking(report_resize, False)
 
-    def resize() -> None:
+    def handle_resize() -> None:
         with suppress(BlockingIOError):
             os.write(report_resize, b".")
 
-    def interrupt() -> None:
+    def handle_interrupt() -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
         threading.Thread(target=session.interrupt, daemon=True).start()
 
     with closing(session), ExitStack() as restore:
 
-        def on(number: signal.Signals, handler: Callable[[], object]) -> None:
+        def install_handler(number: signal.Signals, handler: Callable[[], object]) -> None:
             """Handle a signal until the session ends, unless it is being ignored, as SIGHUP is under nohup."""
             if signal.getsignal(number) != signal.SIG_IGN:
                 restore.callback(signal.signal, number, signal.signal(number, lambda *_: handler()))
 
         if terminal:
-            on(signal.SIGWINCH, resize)
+            install_handler(signal.SIGWINCH, handle_resize)
         variables = {"TERM": os.environ.get("TERM") or "xterm"} if terminal else {}
-        session.start(command, _size() if terminal else None, variables)
-        on(signal.SIGINT, interrupt)
+        session.start(command, _get_terminal_size() if terminal else None, variables)
+        install_handler(signal.SIGINT, handle_interrupt)
 
         if terminal and os.isatty(_STDIN):
             # Exit through an exception on these signals, so that the terminal's settings are restored.
             for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT):
-                on(number, partial(sys.exit, 128 + number))
-            restore.callback(_restore, termios.tcgetattr(_STDIN))
+                install_handler(number, partial(sys.exit, 128 + number))
+            restore.callback(_restore_terminal, termios.tcgetattr(_STDIN))
             # TCSADRAIN keeps what the user has already typed.
             tty.setraw(_STDIN, termios.TCSADRAIN)
 
-        threading.Thread(target=session.feed, args=(_inputs(resize_pipe, terminal),), daemon=True).start()
+        threading.Thread(target=session.feed, args=(_read_inputs(resize_pipe, terminal),), daemon=True).start()
         for is_stderr, data in session.output():
-            _write(_STDERR if is_stderr else _STDOUT, data)
+            _write_all(_STDERR if is_stderr else _STDOUT, data)
     return session.exit_code()
 
 
-def _inputs(resize_pipe: int, terminal: bool) -> Iterator[Input]:
+def _read_inputs(resize_pipe: int, terminal: bool) -> Iterator[Input]:
     """Yield what to send to the command: bytes from standard input, a new window size, or None as a heartbeat.
 
     Empty bytes mean the end of the input. With a terminal, sizes and heartbeats continue after that.
@@ -90,7 +90,7 @@ def _inputs(resize_pipe: int, terminal: bool) -> Iterator[Input]:
         ready, _, _ = select.select(sources, [], [], _HEARTBEAT_SECONDS)
         if resize_pipe in ready:
             os.read(resize_pipe, _CHUNK_BYTES)
-            yield _size()
+            yield _get_terminal_size()
         if _STDIN in ready:
             try:
                 data = os.read(_STDIN, _CHUNK_BYTES)
@@ -106,7 +106,7 @@ def _inputs(resize_pipe: int, terminal: bool) -> Iterator[Input]:
             yield None
 
 
-def _write(descriptor: int, data: bytes) -> None:
+def _write_all(descriptor: int, data: bytes) -> None:
     """Write all of `data`, waiting if the descriptor is non-blocking and full."""
     while data:
         try:
@@ -115,7 +115,7 @@ def _write(descriptor: int, data: bytes) -> None:
             select.select([], [descriptor], [])
 
 
-def _size() -> Size:
+def _get_terminal_size() -> Size:
     """Return the terminal's (rows, columns), or 24 by 80 if it is unknown."""
     for descriptor in (_STDOUT, _STDIN):
         with suppress(OSError):
@@ -125,7 +125,7 @@ def _size() -> Size:
     return 24, 80
 
 
-def _restore(settings: list[Any]) -> None:
+def _restore_terminal(settings: list[Any]) -> None:
     # This fails if the terminal has been closed, and then there is nothing to restore.
     with suppress(termios.error):
         termios.tcsetattr(_STDIN, termios.TCSADRAIN, settings)

@@ -15,7 +15,14 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.backup.files import SaveView, contents_document, file_options, new_passphrase, opened, saved_document
+from mesosctl.cli.backup.files import (
+    SaveView,
+    contents_document,
+    file_options,
+    open_backup,
+    read_new_passphrase,
+    saved_volume_document,
+)
 from mesosctl.cli.backup.restored_apps import RestoreAppsView
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import (
@@ -28,12 +35,12 @@ from mesosctl.cli.common import (
     run_options_without,
     treat_termination_as_interrupt,
 )
-from mesosctl.cli.envelope import documented, reporting_errors
+from mesosctl.cli.envelope import reporting_errors, with_output_document
 from mesosctl.cli.layout import show_list
 from mesosctl.cli.output.apps import AppsView
-from mesosctl.cli.output.orphaned_workloads import loss_lines, losses_document
-from mesosctl.cli.output.tasks_and_volumes import byte_size, endangered_document, endangered_line
-from mesosctl.cli.output.transfer import meter, pause_length
+from mesosctl.cli.output.orphaned_workloads import build_losses_document, format_losses
+from mesosctl.cli.output.tasks_and_volumes import build_endangered_document, format_byte_size, format_endangered_entry
+from mesosctl.cli.output.transfer import describe_pause_length, show_transfer_progress
 from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
@@ -41,7 +48,7 @@ from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.operations.apps.plans import AppsPlan
 from mesosctl.operations.backup import control_machine, instances, saving, sealed, secret_keys, trees
 from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
-from mesosctl.operations.backup.instances import omitted
+from mesosctl.operations.backup.instances import find_omitted_volumes
 from mesosctl.operations.backup.partial import describe_gaps
 from mesosctl.operations.backup.saving import BackupWritten
 from mesosctl.operations.backup.volumes import BackupPlan, BackUpWithVolumes, SavedData, is_selected
@@ -49,7 +56,7 @@ from mesosctl.operations.recovery.apps.operation import RestoreApps
 from mesosctl.operations.recovery.outgrowing import Arrival, OldLogins
 from mesosctl.operations.recovery.restore import Restore, Restored, RestorePlan, RestoreRefusal
 from mesosctl.shared.disk_space import TOO_FULL
-from mesosctl.support.text import plural, printable, some
+from mesosctl.support.text import list_some, plural, printable
 
 LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "empty-volumes", "lost-features", "gained-rights", "split-data")
 """The ids that `restore --accept` takes."""
@@ -59,7 +66,7 @@ AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase s
 
 
 @click.command(short_help="Save the cluster's data, keys and inventory in one encrypted file.")
-@documented("backup")
+@with_output_document("backup")
 @inventory_only_option
 @click.option("--volumes", "all_volumes", is_flag=True, help="Include the data of all persistent volumes.")
 @click.option("--volume", "apps", multiple=True, metavar="APP", help="Include the volumes of an app, pod or group.")
@@ -102,13 +109,13 @@ def backup(
     # Check the target file first, so that a mistake shows before any host is contacted.
     replaces = saving.check_target(file)
     session.catch_up()
-    data = saving.cluster_data(session.context, dry_run=dry_run)
+    data = saving.fetch_cluster_data(session.context, dry_run=dry_run)
     archive, local_lines = saving.collect(inventory, session.cluster, data)
-    content_lines = [*_held(data), *local_lines]
-    ask_passphrase = partial(new_passphrase, passphrase)
+    content_lines = [*_describe_cluster_data(data), *local_lines]
+    ask_passphrase = partial(read_new_passphrase, passphrase)
 
     if not selection:
-        content_lines += _omissions(archive)
+        content_lines += _describe_omitted_volumes(archive)
         save = saving.SaveFile(file, archive, ask_passphrase)
         return perform_locally(save, SaveView(file, lambda plan: content_lines, AFTER_BACKUP), yes=yes, dry_run=dry_run)
 
@@ -121,9 +128,9 @@ def backup(
         stops=not no_stop,
         copies_locally=not no_local_copy,
         replaces=replaces,
-        meter=meter,
+        meter=show_transfer_progress,
     )
-    view = SaveVolumesView(file, lambda plan: [*content_lines, *_volumes_to_save(plan)], AFTER_BACKUP, operation)
+    view = SaveVolumesView(file, lambda plan: [*content_lines, *_describe_volume_plan(plan)], AFTER_BACKUP, operation)
     return session.perform(operation, view, yes=yes, dry_run=dry_run)
 
 
@@ -138,36 +145,36 @@ class SaveVolumesView(SaveView[BackupPlan]):
         return super().document(plan, outcome or self.operation.written)
 
 
-def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
+def _describe_volume_plan(plan: BackupPlan) -> Iterator[str]:
     """Yield a line for each volume that will or will not be saved, and one about the apps that will be stopped."""
     for volume in plan.contents.volumes:
         warning = ", read while its task runs, so it may be inconsistent" if volume.is_live else ""
-        yield f"{_described(volume)} on {volume.host}{warning}"
+        yield f"{_describe_volume(volume)} on {volume.host}{warning}"
     for gap in describe_gaps(plan.contents.unsaved):
         yield click.style(f"not the volumes of {gap}", fg="yellow")
-    yield from _omissions(plan.contents, explained=[instance.app for instance in plan.contents.unsaved])
+    yield from _describe_omitted_volumes(plan.contents, explained=[instance.app for instance in plan.contents.unsaved])
     for unowned in plan.unowned:
         yield f"not the volume {unowned.id} on {unowned.host}, which no app has: use mesosctl volume export"
     if plan.interrupted:
-        yield f"{some(plan.interrupted, 'in all')}: each instance will be stopped {pause_length(plan.copies_locally)}"
+        yield f"{list_some(plan.interrupted, 'in all')}: each instance will be stopped {describe_pause_length(plan.copies_locally)}"
 
 
-def _omissions(archive: Contents, explained: Sequence[str] = ()) -> Iterator[str]:
+def _describe_omitted_volumes(archive: Contents, explained: Sequence[str] = ()) -> Iterator[str]:
     """Yield a line about the volumes whose data the backup lacks, except those of the apps in `explained`."""
     # The apps are not stored by mesosctl's own Marathon, so their volumes cannot be listed.
-    if archive.data and trees.REGISTRY not in archive.data.marathon and trees.apps(archive.data):
+    if archive.data and trees.REGISTRY not in archive.data.marathon and trees.list_app_versions(archive.data):
         yield "not the data in persistent volumes: use mesosctl volume export"
-    elif apps := sorted({volume.app for volume in omitted(archive)}.difference(explained)):
+    elif apps := sorted({volume.app for volume in find_omitted_volumes(archive)}.difference(explained)):
         yield click.style(f"not the volumes of {', '.join(apps)}: add --volumes to include them", fg="yellow")
 
 
-def _described(volume: SavedVolume) -> str:
-    size = "" if volume.used_bytes is None else f" ({byte_size(volume.used_bytes)})"
+def _describe_volume(volume: SavedVolume) -> str:
+    size = "" if volume.used_bytes is None else f" ({format_byte_size(volume.used_bytes)})"
     return f"{volume.app}: volume {volume.path}{size}"
 
 
 @click.command(short_help="Restore the apps, settings and volumes of a backup.")
-@documented("restore")
+@with_output_document("restore")
 @inventory_only_option
 @click.option(
     "--app",
@@ -229,7 +236,7 @@ def restore(
     if not all(name.strip() for name in apps):
         raise UsageError("--app is empty", fix="give the id of an app, pod or group; / selects all")
 
-    archive, secret = opened(file, passphrase)
+    archive, secret = open_backup(file, passphrase)
     with reporting_errors(lambda: contents_document(file, archive)):
         if archive.data is None:
             raise RefusedError(
@@ -242,7 +249,7 @@ def restore(
     saved = None
     if archive.volumes:
         streams = sealed.Streams(file, secret, len(archive.volumes))
-        saved = SavedData(archive.volumes, streams, instances.hold_reason(archive.made), meter)
+        saved = SavedData(archive.volumes, streams, instances.format_hold_reason(archive.made), show_transfer_progress)
 
     # With --app, restore only those apps. Otherwise restore the whole cluster, further below.
     if apps:
@@ -254,19 +261,21 @@ def restore(
                 made=archive.made,
                 selection=apps,
                 replaced=["/" if name == OF_EACH_APP else name for name in replaced],
-                keys=secret_keys.of(archive),
+                keys=secret_keys.extract_keys(archive),
                 saved=saved,
-                registries=control_machine.registry_names(archive),
+                registries=control_machine.list_registry_names(archive),
                 emit=progress.show_event,
             )
             apps_view = RestoreAppsView(session, file, archive)
             return session.perform(apps_operation, apps_view, yes=yes, dry_run=dry_run, accepted=accept)
 
-    logins = OldLogins(users=control_machine.user_names(archive), registries=control_machine.registry_names(archive))
+    logins = OldLogins(
+        users=control_machine.list_user_names(archive), registries=control_machine.list_registry_names(archive)
+    )
     operation = Restore(
         data=data,
         made=archive.when,
-        keys=secret_keys.of(archive),
+        keys=secret_keys.extract_keys(archive),
         saved=saved,
         unsaved=archive.unsaved,
         replaced=replaced,
@@ -290,14 +299,18 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         if plan.resumed:
             echo("This will continue a restore that was interrupted.")
         if plan.only_fills:
-            lines = [*_volume_fates(plan.filled, plan, replaced)]
+            lines = [*_describe_volume_fates(plan.filled, plan, replaced)]
         else:
             data = plan.arrival.data if plan.arrival else self.data
-            lines = [*_held(data), *_volume_fates(archive.volumes, plan, replaced), *_plan(data, plan)]
+            lines = [
+                *_describe_cluster_data(data),
+                *_describe_volume_fates(archive.volumes, plan, replaced),
+                *_describe_restore_plan(data, plan),
+            ]
         show_list(f"From {self.file}, made on {archive.when} by {archive.by}, into {self.cluster.name}:", lines)
 
     def show_outcome(self, plan: RestorePlan, outcome: Restored) -> None:
-        apps = plural(len(trees.apps(self.data)), "app")
+        apps = plural(len(trees.list_app_versions(self.data)), "app")
         volumes = f" and {plural(len(outcome.filled), 'volume')}" if outcome.filled else ""
         echo(f"Restored {apps}{volumes}. Next: mesosctl app list, mesosctl verify")
 
@@ -305,18 +318,18 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         """Return the JSON document: the backup's contents and, once there is a plan, what the restore changes or
         loses.
         """
-        fields = contents_document(self.file, self.archive) | {"tasks": dict(trees.tasks(self.data))}
+        fields = contents_document(self.file, self.archive) | {"tasks": dict(trees.count_running_tasks(self.data))}
 
         if plan:
             # `arrival` is set only if the backup is adapted to another kind of Mesos.
             latest, arrival = outcome or plan, plan.arrival
             fields |= {
-                **losses_document(plan.losses),
-                **endangered_document(plan.cost.endangered),
+                **build_losses_document(plan.losses),
+                **build_endangered_document(plan.cost.endangered),
                 "resumed": plan.resumed,
                 "lost": {"apps": list(plan.lost.apps), "settings": list(plan.lost.settings)},
                 "empty_volumes": list(latest.empty_volumes),
-                "filled_volumes": list(map(saved_document, latest.filled)),
+                "filled_volumes": list(map(saved_volume_document, latest.filled)),
                 "ending_runs": [{"job": job, "run": run} for job, run in plan.ending_runs],
                 "lost_features": list(map(asdict, arrival.lost_features)) if arrival else [],
                 "gained_rights": list(map(asdict, arrival.gained_rights)) if arrival else [],
@@ -331,23 +344,23 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         return refusal.plan if isinstance(refusal, RestoreRefusal) else None
 
 
-def _held(data: Data) -> Iterator[str]:
+def _describe_cluster_data(data: Data) -> Iterator[str]:
     """Yield a line for each kind of cluster data in a backup: apps, jobs, secrets, settings and other znodes."""
-    apps, settings = list(trees.apps(data)), list(trees.settings(data))
-    yield f"{plural(len(apps), 'app')}: {some(sorted(apps), 'in all')}" if apps else "no apps"
-    if jobs := trees.jobs(data):
-        yield f"{plural(len(jobs), 'job')}: {some(jobs, 'in all')}"
-    if secrets := sorted(trees.secrets(data)):
-        yield f"{plural(len(secrets), 'secret')} of apps ({some(secrets, 'in all')})"
+    apps, settings = list(trees.list_app_versions(data)), list(trees.list_master_settings(data))
+    yield f"{plural(len(apps), 'app')}: {list_some(sorted(apps), 'in all')}" if apps else "no apps"
+    if jobs := trees.list_jobs(data):
+        yield f"{plural(len(jobs), 'job')}: {list_some(jobs, 'in all')}"
+    if secrets := sorted(trees.list_secrets(data)):
+        yield f"{plural(len(secrets), 'secret')} of apps ({list_some(secrets, 'in all')})"
     if settings:
-        yield f"settings of the masters: {some(settings, 'in all')}"
-    if others := trees.names(data):
-        yield f"other data in ZooKeeper: {some(others, 'in all')}"
+        yield f"settings of the masters: {list_some(settings, 'in all')}"
+    if others := trees.list_other_trees(data):
+        yield f"other data in ZooKeeper: {list_some(others, 'in all')}"
     if data.foreign:
-        yield f"not {some(data.foreign, 'in all')} in ZooKeeper, which belongs to another login"
+        yield f"not {list_some(data.foreign, 'in all')} in ZooKeeper, which belongs to another login"
 
 
-def _fate_of_replaced(volume: SavedVolume, plan: RestorePlan) -> str:
+def _describe_replaced_data(volume: SavedVolume, plan: RestorePlan) -> str:
     """Return what will happen to an app's current data when a saved volume replaces it, as the end of a sentence."""
     if not plan.has_trash:
         return "will be set aside"
@@ -356,25 +369,25 @@ def _fate_of_replaced(volume: SavedVolume, plan: RestorePlan) -> str:
     return f"will go to the trash{plan.trash_caveat(volume.app)}"
 
 
-def _volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: Sequence[str]) -> Iterator[str]:
+def _describe_volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: Sequence[str]) -> Iterator[str]:
     """Yield a line for each saved volume that says whether it will be used, and what happens to existing data."""
     for volume in volumes:
         if volume not in plan.filled:
             fate = f"will not be used, because the app still has one; to go back to it: --replace-volume {volume.app}"
         elif is_selected(volume.app, replaced):
             fate = click.style(
-                f"will replace the app's current data, which {_fate_of_replaced(volume, plan)}", fg="red"
+                f"will replace the app's current data, which {_describe_replaced_data(volume, plan)}", fg="red"
             )
         else:
             fate = "will be filled before the app starts"
         warning = ", which was read while its task ran," if volume.is_live else ""
-        yield f"{_described(volume)}{warning} {fate}"
+        yield f"{_describe_volume(volume)}{warning} {fate}"
     for host, place in plan.previous:
         yield f"the current data on {host} will be kept in {printable(place)}"
-    yield from map(endangered_line, plan.cost.endangered)
+    yield from map(format_endangered_entry, plan.cost.endangered)
 
 
-def _arrival_lines(arrival: Arrival) -> Iterator[str]:
+def _describe_arrival(arrival: Arrival) -> Iterator[str]:
     """Yield the lines about restoring into another kind of Mesos, such as Apache's.
 
     Lost features and gained rights are not listed here. The user has to accept them with `--accept`, and all accepted
@@ -389,25 +402,25 @@ def _arrival_lines(arrival: Arrival) -> Iterator[str]:
     yield "the old cluster will not be contacted: whatever still runs there will run twice"
 
 
-def _plan(data: Data, plan: RestorePlan) -> Iterator[str]:
+def _describe_restore_plan(data: Data, plan: RestorePlan) -> Iterator[str]:
     """Yield the lines that say what a full restore will do to the cluster's present data, tasks and services."""
-    if kept := [name for name in trees.names(data) if name not in plan.others]:
-        yield f"of these, {some(kept, 'in all')} already exist and will be left unchanged"
+    if kept := [name for name in trees.list_other_trees(data) if name not in plan.others]:
+        yield f"of these, {list_some(kept, 'in all')} already exist and will be left unchanged"
     if plan.lost:
-        yield click.style(f"replaces {some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red")
+        yield click.style(f"replaces {list_some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red")
 
-    running = plural(trees.tasks(data).total(), "running task")
+    running = plural(trees.count_running_tasks(data).total(), "running task")
     if plan.arrival:
         yield f"{running} will be started here"
-        yield from _arrival_lines(plan.arrival)
+        yield from _describe_arrival(plan.arrival)
     else:
         yield f"{running}: each will be kept if that very task still runs, and otherwise started again"
 
-    yield from loss_lines(plan.losses)
+    yield from format_losses(plan.losses)
     for job, run in plan.ending_runs:
         yield click.style(f"the run {run} of the job {job} will end", fg="red")
     if plan.empty_volumes:
-        empty = some(plan.empty_volumes, "in all")
+        empty = list_some(plan.empty_volumes, "in all")
         yield click.style(f"{empty}: will start with an empty volume, because no agent has its old one", fg="yellow")
 
     if plan.starts_zookeeper:

@@ -25,11 +25,11 @@ from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, previous, sealed
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.backup.saving import BackupWritten, SavePlan
-from mesosctl.support.text import printable, some
+from mesosctl.support.text import list_some, printable
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 S = TypeVar("S", bound=SavePlan)
-SHORTEST = 8
+MIN_PASSPHRASE_LENGTH = 8
 """The minimum number of characters in a new passphrase."""
 
 
@@ -45,30 +45,30 @@ def file_options(function: Function) -> Function:
     return file(passphrase(dry_run(yes_option(function))))
 
 
-def new_passphrase(reference: str | None) -> Secret:
+def read_new_passphrase(reference: str | None) -> Secret:
     """Return the passphrase for a new file. Raise UsageError if it is too short.
 
     `reference` is the value of `--passphrase`, such as `env:NAME`. Without one, the user is asked twice.
     """
-    passphrase = _passphrase(reference, twice=True)
-    if len(passphrase.reveal()) < SHORTEST:
-        raise UsageError(f"the passphrase has fewer than {SHORTEST} characters", fix="choose a longer one")
+    passphrase = _read_passphrase(reference, twice=True)
+    if len(passphrase.reveal()) < MIN_PASSPHRASE_LENGTH:
+        raise UsageError(f"the passphrase has fewer than {MIN_PASSPHRASE_LENGTH} characters", fix="choose a longer one")
     return passphrase
 
 
-def opened(file: Path, reference: str | None) -> tuple[Contents, Secret]:
+def open_backup(file: Path, reference: str | None) -> tuple[Contents, Secret]:
     """Decrypt a backup file, and return its contents and its passphrase.
 
     Print a note if the backup is partial, or if an earlier file was kept next to it. Raise RefusedError if the file
     cannot be opened, and UsageError if no passphrase can be obtained.
     """
     data = sealed.read(file)
-    passphrase = _passphrase(reference, twice=False)
+    passphrase = _read_passphrase(reference, twice=False)
     archive = contents.read(data, passphrase, file)
 
     if apps := sorted({instance.app for instance in archive.unsaved}):
-        echo(f"note: {file} is a partial backup, and lacks data of {printable(some(apps, 'in all'))}", err=True)
-    if kept := previous.kept_beside(file):
+        echo(f"note: {file} is a partial backup, and lacks data of {printable(list_some(apps, 'in all'))}", err=True)
+    if kept := previous.list_kept_backups(file):
         echo(f"note: an earlier file was kept because it may hold more: {kept[-1]}", err=True)
     return archive, passphrase
 
@@ -87,24 +87,24 @@ def contents_document(file: Path, archive: Contents) -> Fields:
     # Only a backup has the cluster's data. A file from `state export` does not.
     if archive.data:
         from mesosctl.operations.backup import trees
-        from mesosctl.operations.backup.instances import omitted
+        from mesosctl.operations.backup.instances import find_omitted_volumes
 
-        listing["jobs"] = trees.jobs(archive.data)
-        listing["volumes"] = [saved_document(volume) for volume in archive.volumes]
+        listing["jobs"] = trees.list_jobs(archive.data)
+        listing["volumes"] = [saved_volume_document(volume) for volume in archive.volumes]
         listing["omitted_volumes"] = [
             {"app": volume.app, "host": volume.host, "id": volume.id, "container_path": volume.path}
-            for volume in omitted(archive)
+            for volume in find_omitted_volumes(archive)
         ]
         listing["unsaved_instances"] = [msgspec.structs.asdict(instance) for instance in archive.unsaved]
-        listing["apps"] = sorted(trees.apps(archive.data))
-        listing["settings"] = list(trees.settings(archive.data))
-        listing["znodes"] = list(trees.names(archive.data))
+        listing["apps"] = sorted(trees.list_app_versions(archive.data))
+        listing["settings"] = list(trees.list_master_settings(archive.data))
+        listing["znodes"] = list(trees.list_other_trees(archive.data))
         listing["omitted_znodes"] = list(archive.data.foreign)
 
     return {"cluster": archive.cluster, "file": str(file), "contents": listing}
 
 
-def saved_document(volume: SavedVolume) -> dict[str, object]:
+def saved_volume_document(volume: SavedVolume) -> dict[str, object]:
     return {
         "app": volume.app,
         "host": volume.host,
@@ -132,7 +132,7 @@ class SaveView(View[S, BackupWritten]):
     def show_outcome(self, plan: S, outcome: BackupWritten) -> None:
         if kept := outcome.kept:
             echo(f"warning: the previous file was kept as {kept.path}, because {kept.reason}", err=True)
-        echo(f"Wrote {self.file} ({size(outcome.size)}). {self.next_step}")
+        echo(f"Wrote {self.file} ({format_size(outcome.size)}). {self.next_step}")
 
     def document(self, plan: S | None, outcome: BackupWritten | None) -> Fields:
         if not plan:
@@ -146,15 +146,15 @@ class SaveView(View[S, BackupWritten]):
         }
 
 
-def size(count: int) -> str:
+def format_size(count: int) -> str:
     """Return a number of bytes in MB or kB."""
     return f"{count / 1e6:.1f} MB" if count >= 1e6 else f"{max(1, round(count / 1e3))} kB"
 
 
-def _passphrase(reference: str | None, *, twice: bool) -> Secret:
+def _read_passphrase(reference: str | None, *, twice: bool) -> Secret:
     """Return the passphrase that `reference` (`env:NAME` or `file:PATH`) points to, or else prompt for it."""
     if reference:
-        from mesosctl.settings.references import secret
+        from mesosctl.settings.references import read_secret_reference
 
-        return secret(reference, option="--passphrase")
+        return read_secret_reference(reference, option="--passphrase")
     return Secret("asked", ask_secret("passphrase", twice=twice, fix="pass it with --passphrase env:NAME or file:PATH"))

@@ -14,18 +14,18 @@ from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.cli.backup.files import contents_document, saved_document
+from mesosctl.cli.backup.files import contents_document, saved_volume_document
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.layout import show_list
 from mesosctl.cli.output.tasks_and_volumes import (
-    byte_size,
-    described,
-    endangered_document,
-    endangered_line,
-    to_trash,
-    volume_document,
+    build_endangered_document,
+    build_volume_document,
+    describe_trash_fate,
+    describe_volume,
+    format_byte_size,
+    format_endangered_entry,
 )
-from mesosctl.cli.output.verdict import findings_document, show_warnings
+from mesosctl.cli.output.verdict import build_findings_document, show_warnings
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.inspection.empty_volumes import describe_loss
 from mesosctl.operations.backup.contents import Contents, SavedVolume
@@ -35,7 +35,7 @@ from mesosctl.operations.recovery.apps.operation import ELSEWHERE, AppPlan, Prev
 from mesosctl.operations.recovery.apps.refill import RefillPlan
 from mesosctl.operations.recovery.apps.secrets import SecretState
 from mesosctl.shared.marathon_model.answers.verdict import Code
-from mesosctl.support.text import plural, printable, some
+from mesosctl.support.text import list_some, plural, printable
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import StoredVolume
@@ -59,23 +59,27 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
 
     def show_plan(self, plan: RestoreAppsPlan, *, dry_run: bool) -> None:
         archive = self.archive
-        show_list(f"From {self.file}, made on {archive.when} by {archive.by}, into {self.cluster.name}:", _lines(plan))
+        show_list(
+            f"From {self.file}, made on {archive.when} by {archive.by}, into {self.cluster.name}:", _describe_plan(plan)
+        )
         # `SPLIT_DATA` is left out. The user has to accept it with --accept, and accepted refusals are printed anyway.
         show_warnings(plan.verdict, {mistake.code for mistake in plan.verdict.mistakes} - {Code.SPLIT_DATA})
 
     def show_outcome(self, plan: RestoreAppsPlan, outcome: Outcome) -> None:
         restored = [app.saved.id for app in plan.apps if app.comeback or app.refill]
         volumes = f", with {plural(len(plan.filled), 'volume')}" if plan.filled else ""
-        echo(f"Restored {some(restored, 'in all')}{volumes}" if restored else "Restored what was missing")
-        for step in filter(None, map(_next_step, plan.apps)):
+        echo(f"Restored {list_some(restored, 'in all')}{volumes}" if restored else "Restored what was missing")
+        for step in filter(None, map(_suggest_next_step, plan.apps)):
             echo(step)
         for name in plan.mismatched_secrets:
-            echo(f"warning: the secret {name} differs from the backup's. {_mismatch_advice(name)}", err=True)
+            echo(
+                f"warning: the secret {name} differs from the backup's. {_advise_on_mismatched_secret(name)}", err=True
+            )
 
     def show_nothing_to_do(self, plan: RestoreAppsPlan) -> None:
         """Say that nothing was changed, and whether the backup could bring back data that an app has lost."""
         if emptied := [app.saved.id for app in plan.apps if app.loss and app.saved.instances]:
-            echo(f"Nothing was changed. To restore the data of {some(emptied, 'in all')}, add --replace-volume")
+            echo(f"Nothing was changed. To restore the data of {list_some(emptied, 'in all')}, add --replace-volume")
         elif any(app.loss or app.unavailable for app in plan.apps):
             echo("Nothing was changed, because this backup lacks the lost data")
         else:
@@ -92,51 +96,53 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
         return fields | {
             "apps": list(map(_app_document, plan.apps)),
             "secrets": [{"name": secret.name, "state": secret.state} for secret in plan.secrets],
-            "filled_volumes": list(map(saved_document, plan.filled)),
-            "replaced_volumes": [volume_document(previous.volume) for previous in plan.previous],
-            "newer_volumes": list(map(volume_document, plan.newer)),
-            **endangered_document(plan.endangered),
-            "findings": findings_document(plan.verdict),
+            "filled_volumes": list(map(saved_volume_document, plan.filled)),
+            "replaced_volumes": [build_volume_document(previous.volume) for previous in plan.previous],
+            "newer_volumes": list(map(build_volume_document, plan.newer)),
+            **build_endangered_document(plan.endangered),
+            "findings": build_findings_document(plan.verdict),
             "lost_features": list(map(asdict, plan.arrival.lost_features)) if plan.arrival else [],
             "gained_rights": list(map(asdict, plan.arrival.gained_rights)) if plan.arrival else [],
             "risks": list(map(asdict, plan.arrival.risks)) if plan.arrival else [],
         }
 
 
-def _lines(plan: RestoreAppsPlan) -> Iterator[str]:
+def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
     """Yield the lines of the plan: first groups and apps, then secrets, and last the data that is at risk."""
     for group in plan.groups:
         yield f"the group {group['id']} will be created"
     for app in plan.apps:
-        yield from _comeback_lines(app.comeback) if app.comeback else _existing_lines(app)
+        yield from _describe_comeback(app.comeback) if app.comeback else _describe_existing_app(app)
         if app.refill:
-            yield from _refill_lines(app, app.refill)
-        yield from (_previous_line(previous) for previous in plan.previous if previous.volume.app == app.saved.id)
+            yield from _describe_refill(app, app.refill)
+        yield from (
+            _describe_previous_data(previous) for previous in plan.previous if previous.volume.app == app.saved.id
+        )
 
     if plan.jobs:
-        yield f"jobs are not restored ({some(plan.jobs, 'in all')}); if one is missing, use mesosctl job apply"
+        yield f"jobs are not restored ({list_some(plan.jobs, 'in all')}); if one is missing, use mesosctl job apply"
     for risk in plan.arrival.risks if plan.arrival else ():
         yield click.style(str(risk), fg="yellow")
     for secret in plan.secrets:
         if secret.state is not SecretState.SAME:
             colour = None if secret.state is SecretState.MISSING else "yellow"
-            advice = f". {_mismatch_advice(secret.name)}" if secret.name in plan.mismatched_secrets else ""
+            advice = f". {_advise_on_mismatched_secret(secret.name)}" if secret.name in plan.mismatched_secrets else ""
             yield click.style(f"the secret {secret.name} {_SECRETS[secret.state]}{advice}", fg=colour)
 
-    yield from map(endangered_line, plan.endangered)
+    yield from map(format_endangered_entry, plan.endangered)
     for volume in plan.newer:
-        line = f"{described(volume)} may have newer data, and will not be used; {_way_to_newer(volume, plan)}"
+        line = f"{describe_volume(volume)} may have newer data, and will not be used; {_advise_on_newer_volume(volume, plan)}"
         yield click.style(line, fg="yellow")
 
 
-def _mismatch_advice(name: str) -> str:
+def _advise_on_mismatched_secret(name: str) -> str:
     return (
         "If the restored data hold the old value, as a database does its password, logins will fail. To get that value "
         f"back: `mesosctl secret remove {name} --force`, restore again, and restart the apps that use it"
     )
 
 
-def _way_to_newer(volume: StoredVolume, plan: RestoreAppsPlan) -> str:
+def _advise_on_newer_volume(volume: StoredVolume, plan: RestoreAppsPlan) -> str:
     """Return how the user can get at a volume whose data may be newer than the backup's."""
     if any(endangered.entry == volume for endangered in plan.endangered):
         return "export it before you continue"
@@ -146,7 +152,7 @@ def _way_to_newer(volume: StoredVolume, plan: RestoreAppsPlan) -> str:
     return f"to get them: `mesosctl volume export {name} FILE`, then `mesosctl volume import`"
 
 
-def _comeback_lines(comeback: Comeback) -> Iterator[str]:
+def _describe_comeback(comeback: Comeback) -> Iterator[str]:
     """Yield the lines about an app that will be created again."""
     state = "is left from a restore that did not finish" if comeback.exists else "is missing"
     subject = f"{comeback.id} {state}, and will come back"
@@ -158,7 +164,7 @@ def _comeback_lines(comeback: Comeback) -> Iterator[str]:
         yield click.style(f"{comeback.id} will get another service port, because {port} is taken", fg="yellow")
 
 
-def _existing_lines(app: AppPlan) -> Iterator[str]:
+def _describe_existing_app(app: AppPlan) -> Iterator[str]:
     """Yield the lines about an app that still exists: warnings about lost volumes, and what the app will keep."""
     id = app.saved.id
     if app.loss:
@@ -177,7 +183,7 @@ def _existing_lines(app: AppPlan) -> Iterator[str]:
         yield f"{id} exists, and will stay as it is"
 
 
-def _refill_lines(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
+def _describe_refill(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
     """Yield the lines about filling an app's volumes: where each saved volume goes, and which instances are
     affected.
     """
@@ -191,34 +197,34 @@ def _refill_lines(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
         owner = f"{refill.app}, instance {number} of {len(instances)}" if len(instances) > 1 else refill.app
         for volume in instance.volumes:
             if volume in existing:
-                yield f"{owner}: {_saved(volume)} will replace the data on {existing[volume].host}"
+                yield f"{owner}: {_describe_saved_volume(volume)} will replace the data on {existing[volume].host}"
             else:
-                yield f"{owner}: {_saved(volume)} will be filled before its instance starts"
+                yield f"{owner}: {_describe_saved_volume(volume)} will be filled before its instance starts"
 
     if running := [target for target in refill.targets if not target.stopped]:
         yield f"{refill.app}: {plural(len(running), 'instance')} will be stopped until all volumes are filled"
     if refill.added and not app.comeback:
         yield f"{refill.app} will get {plural(refill.added, 'suspended instance')} for these data"
     for untouched in refill.untouched:
-        yield click.style(f"{described(untouched)} is not in the backup, and will keep its data", fg="yellow")
+        yield click.style(f"{describe_volume(untouched)} is not in the backup, and will keep its data", fg="yellow")
 
 
-def _saved(volume: SavedVolume) -> str:
-    size = "" if volume.used_bytes is None else f" ({byte_size(volume.used_bytes)})"
+def _describe_saved_volume(volume: SavedVolume) -> str:
+    size = "" if volume.used_bytes is None else f" ({format_byte_size(volume.used_bytes)})"
     warning = ", which was read while its task ran," if volume.is_live else ""
     return f"the saved volume {volume.path} from {volume.host}{size}{warning}"
 
 
-def _previous_line(previous: PreviousData) -> str:
+def _describe_previous_data(previous: PreviousData) -> str:
     """Return the line that says where a volume's current data will go when the backup's data replaces it."""
     if previous.place:
         fate = f"will be set aside in {printable(previous.place)}"
     else:
-        fate = to_trash(previous.volume, incoming_bytes=previous.incoming_bytes)
-    return f"{described(previous.volume)}: its current data {fate}"
+        fate = describe_trash_fate(previous.volume, incoming_bytes=previous.incoming_bytes)
+    return f"{describe_volume(previous.volume)}: its current data {fate}"
 
 
-def _next_step(app: AppPlan) -> str:
+def _suggest_next_step(app: AppPlan) -> str:
     """Return what the user has to do to get a restored app running, or "" if nothing."""
     id = app.saved.id
     scale = f"mesosctl app scale {id} {app.saved.spec.instances}"

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.backup.files import SaveView, contents_document, file_options, new_passphrase, opened
+from mesosctl.cli.backup.files import SaveView, contents_document, file_options, open_backup, read_new_passphrase
 from mesosctl.cli.common import accept_option, inventory_only_option
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.layout import show_list
 from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import Fields, echo
@@ -40,7 +40,7 @@ def state() -> None:
 
 
 @state.command()
-@documented("state export")
+@with_output_document("state export")
 @inventory_only_option
 @file_options
 def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, yes: bool) -> ExitCode:
@@ -52,12 +52,12 @@ def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, y
     """
     archive, content_lines = saving.collect(inventory)
     next_step = f"On the other machine: mesosctl state import {file.name}"
-    operation = saving.SaveFile(file, archive, lambda: new_passphrase(passphrase))
+    operation = saving.SaveFile(file, archive, lambda: read_new_passphrase(passphrase))
     return perform_locally(operation, SaveView(file, lambda plan: content_lines, next_step), yes=yes, dry_run=dry_run)
 
 
 @state.command("import")
-@documented("state import")
+@with_output_document("state import")
 @click.option(
     "-i",
     "--inventory",
@@ -75,7 +75,7 @@ def import_(
     Adds what this machine lacks, and replaces what is damaged or older here, keeping a copy. Refuses certificates and
     passwords that are unrelated to this machine's. This machine keeps its own operator's key if it has one.
     """
-    archive, _ = opened(file, passphrase)
+    archive, _ = open_backup(file, passphrase)
     target = inventory or Path(os.environ.get(VARIABLE) or DEFAULT)
     view = StateImportView(file, archive, target)
     return perform_locally(ImportState(archive, target, accepted), view, yes=yes, dry_run=dry_run)

@@ -12,8 +12,8 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, run_options
-from mesosctl.cli.output.summary import failures_document
-from mesosctl.cli.screen import Fields, echo, render, wrapped
+from mesosctl.cli.output.summary import build_failures_document
+from mesosctl.cli.screen import Fields, echo, render, wrap_text
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import alert_delivery
@@ -39,7 +39,7 @@ def send_test(inventory: Path, options: RunOptions) -> ExitCode:
     minute later. Exits with 0 if all have accepted it, otherwise with 1.
     """
     session = Session(inventory, options, uses_proxy=False)
-    hosts = alert_delivery.senders(session.cluster, tuple(session.limit.hosts))
+    hosts = alert_delivery.select_senders(session.cluster, tuple(session.limit.hosts))
     session.say(f"Sending a test alert from {host_list([host.name for host in hosts], 60)}; this may take a minute.")
     with session.run("alert test") as run:
         deliveries = alert_delivery.send_test(run, hosts)
@@ -55,15 +55,15 @@ def _document(test: AlertTest) -> Fields:
         "cluster": test.report.cluster,
         "ok": test.has_passed,
         "deliveries": [asdict(delivery) for delivery in test.deliveries],
-        "failures": failures_document(test.report),
+        "failures": build_failures_document(test.report),
     }
 
 
 def _show(test: AlertTest) -> None:
     for delivery in test.deliveries:
         result = click.style("delivered", fg="green") if delivery.delivered else click.style("failed: ", fg="red")
-        echo(wrapped(f"{delivery.host}  {delivery.receiver:<7}  {result}{delivery.message}"))
+        echo(wrap_text(f"{delivery.host}  {delivery.receiver:<7}  {result}{delivery.message}"))
     for name, failure in test.report.failures.items():
-        echo(wrapped(f"{name}  {click.style('not tested:', fg='red')} {failure.message}"))
+        echo(wrap_text(f"{name}  {click.style('not tested:', fg='red')} {failure.message}"))
     if not test.has_passed:
         echo("→ after a change of monitoring.alerts, run mesosctl bootstrap; then test again")

@@ -13,17 +13,17 @@ from typing import Any
 
 import click
 
-from mesosctl.cli.common import RunOptions, inventory_option, run_options, table
-from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.common import RunOptions, inventory_option, print_table, run_options
+from mesosctl.cli.output.summary import choose_exit_code
 from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
-from mesosctl.engine.audit import by_time, from_hosts, joined, of_run, records, short_id
+from mesosctl.engine.audit import merge_runs, read_host_logs, read_runs, select_run, short_id, sort_by_time
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.requests import collect
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model.report import Report
-from mesosctl.support.text import duration, host_list
+from mesosctl.support.text import format_duration, host_list
 from mesosctl.tasks.mesos import logins
 
 COLUMNS = ("TIME (UTC)", "RUN", "WHO", "ACTION", "RESULT", "CHANGED", "TOOK", "FAILED")
@@ -66,29 +66,29 @@ def audit(
     """
     _check_options(run_id, login, requests)
     cluster = resolve_cluster(load_inventory(inventory, require_secrets=False))
-    entries = list(records(cluster))
+    entries = list(read_runs(cluster))
     code = ExitCode.OK
     if everyone:
-        entries, code = _with_runs_of_hosts(entries, Session(inventory, options, uses_proxy=False))
+        entries, code = _add_runs_from_hosts(entries, Session(inventory, options, uses_proxy=False))
 
     needs_requests = bool(requests or login)
     is_table = options.output == "text" and not run_id
     shows_requests_by_default = requests is None and is_table
     if needs_requests or (shows_requests_by_default and logins.are_used(cluster)):
-        logged, is_complete = _requests(inventory, options, last, login, required=needs_requests)
-        entries = by_time(logged if login else [*entries, *logged])
+        logged, is_complete = _fetch_requests(inventory, options, last, login, required=needs_requests)
+        entries = sort_by_time(logged if login else [*entries, *logged])
         if needs_requests and not is_complete:
             code = ExitCode.FAILED
 
     if run_id:
-        entries = of_run(entries, run_id, cluster.name, asked_hosts=everyone)
+        entries = select_run(entries, run_id, cluster.name, asked_hosts=everyone)
     entries = entries[-last:]
 
     if run_id:
-        render(entries, options.output, text=lambda entries: _show(entries[0]), document=list)
+        render(entries, options.output, text=lambda entries: _show_run(entries[0]), document=list)
     else:
         if_empty = f"no requests of {login}" if login else f"no runs on {cluster.name} yet"
-        render(entries, options.output, text=partial(_list, if_empty=if_empty), document=list)
+        render(entries, options.output, text=partial(_show_table, if_empty=if_empty), document=list)
     return code
 
 
@@ -100,28 +100,28 @@ def _check_options(run_id: str | None, login: str | None, requests: bool | None)
         raise UsageError("--login and --requests cannot be combined with --run or --no-requests")
 
 
-def _with_runs_of_hosts(local_entries: list[Entry], session: Session) -> tuple[list[Entry], ExitCode]:
+def _add_runs_from_hosts(local_entries: list[Entry], session: Session) -> tuple[list[Entry], ExitCode]:
     """Merge this machine's runs with those that the hosts have recorded. The exit code shows whether a host failed."""
     with session.run("audit") as run:
-        entries = joined(local_entries, from_hosts(run))
-    code = exit_code(run.report)
-    _name_failures(run.report)
+        entries = merge_runs(local_entries, read_host_logs(run))
+    code = choose_exit_code(run.report)
+    _report_failed_hosts(run.report)
     return entries, code
 
 
-def _list(entries: list[Entry], *, if_empty: str) -> None:
+def _show_table(entries: list[Entry], *, if_empty: str) -> None:
     if not entries:
         echo(if_empty, err=True)
         return
-    rows = [_row(entry) if "run" in entry else _request_row(entry) for entry in entries]
+    rows = [_run_row(entry) if "run" in entry else _request_row(entry) for entry in entries]
     if any(row[-1] for row in rows):
-        table([COLUMNS, *rows])
+        print_table([COLUMNS, *rows])
     # Nothing has failed, so the column FAILED is left out.
     else:
-        table([row[:-1] for row in (COLUMNS, *rows)])
+        print_table([row[:-1] for row in (COLUMNS, *rows)])
 
 
-def _requests(
+def _fetch_requests(
     inventory: Path, options: RunOptions, count: int, login: str | None, *, required: bool
 ) -> tuple[list[Entry], bool]:
     """Return the requests that the hosts have logged, and whether all hosts have answered.
@@ -139,27 +139,27 @@ def _requests(
 
     if run.report.interrupted:
         raise KeyboardInterrupt
-    _name_failures(run.report, "its requests are missing: ")
+    _report_failed_hosts(run.report, "its requests are missing: ")
     return requests, not run.report.failed
 
 
-def _name_failures(report: Report, consequence: str = "") -> None:
+def _report_failed_hosts(report: Report, consequence: str = "") -> None:
     for name, failure in report.failures.items():
         echo(f"{name}: {consequence}{failure.cause}: {failure.message}", err=True)
 
 
-def _show(record: Entry) -> None:
+def _show_run(record: Entry) -> None:
     """Print all fields of one run, and then each changed resource with its hosts."""
     for key, value in record.items():
         if key != "changes":
-            echo(f"{key + ':':<14}{_text(value)}")
+            echo(f"{key + ':':<14}{_format_value(value)}")
     if changes := record.get("changes"):
         echo("changes:")
         for resource, hosts in changes.items():
             echo(f"  {resource}  on {host_list(hosts, 60)}")
 
 
-def _row(record: Entry) -> tuple[str, ...]:
+def _run_row(record: Entry) -> tuple[str, ...]:
     return (
         record.get("time", "")[:16].replace("T", " "),
         short_id(record["run"]),
@@ -167,8 +167,8 @@ def _row(record: Entry) -> tuple[str, ...]:
         record.get("action", ""),
         record["result"],
         str(record.get("changed", "")),
-        duration(record["seconds"], tenths=True) if "seconds" in record else "",
-        _text(record.get("failed_hosts") or record.get("error") or "").partition("\n")[0],
+        format_duration(record["seconds"], tenths=True) if "seconds" in record else "",
+        _format_value(record.get("failed_hosts") or record.get("error") or "").partition("\n")[0],
     )
 
 
@@ -178,7 +178,7 @@ def _request_row(request: Entry) -> tuple[str, ...]:
     return (request["time"][:16].replace("T", " "), "", who, action, request["result"], "", "", "")
 
 
-def _text(value: Any) -> str:
+def _format_value(value: Any) -> str:
     if isinstance(value, dict):
         return ", ".join(f"{key} ({item})" for key, item in value.items())
     return " ".join(map(str, value)) if isinstance(value, list) else str(value)

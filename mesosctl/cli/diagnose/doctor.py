@@ -23,21 +23,21 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, run_options
-from mesosctl.cli.output.health_lines import app_lines, certificate_lines
-from mesosctl.cli.screen import Fields, echo, render, wrapped
+from mesosctl.cli.output.health_lines import format_expiry_notices, format_troubled_apps
+from mesosctl.cli.screen import Fields, echo, render, wrap_text
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.agent_probes import ProbeVerdict
 from mesosctl.inspection.client_ways import ClientWays
-from mesosctl.inspection.doctor import effects
+from mesosctl.inspection.doctor import describe_effects
 from mesosctl.inspection.doctor_run import Examination, examine
 from mesosctl.inspection.probe_clients import NameResult
 from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
-from mesosctl.inspection.work_causes import drained
+from mesosctl.inspection.work_causes import list_drained_agents
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause
-from mesosctl.support.text import host_list, plural, some
+from mesosctl.support.text import host_list, list_some, plural
 from mesosctl.tasks.marathon import diagnoses
 
 
@@ -70,8 +70,8 @@ def _document(cluster: Cluster, result: Examination) -> Fields:
         "cluster": cluster.name,
         "healthy": result.healthy,
         "causes": [as_cause(cause) for cause in result.causes],
-        "effects": effects(result.status),
-        "apps": diagnoses.documents(result.status.troubled),
+        "effects": describe_effects(result.status),
+        "apps": diagnoses.format_for_json(result.status.troubled),
         "probes": [asdict(probe) for probe in result.probes],
         "clients": asdict(result.ways),
         "old_proxy_tasks": [asdict(task) for task in result.old_proxy_tasks],
@@ -83,24 +83,24 @@ def _document(cluster: Cluster, result: Examination) -> Fields:
 def _show_examination(cluster: Cluster, result: Examination) -> None:
     """Print the numbered causes, then the warnings, and then the summary."""
     for number, cause in enumerate(result.causes, 1):
-        _show(f"{number}.", cause, "red")
+        _show_problem(f"{number}.", cause, "red")
     for warning in result.warnings:
-        _show("Warning:", warning, "yellow")
-    for line in _summary(cluster, result):
-        echo(wrapped(line))
+        _show_problem("Warning:", warning, "yellow")
+    for line in _summarize(cluster, result):
+        echo(wrap_text(line))
 
 
-def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
+def _summarize(cluster: Cluster, result: Examination) -> Iterator[str]:
     """Yield the lines below the causes: their effects, other observations, the results of the probes, and the
     verdict.
     """
-    yield from effects(result.status)
+    yield from describe_effects(result.status)
     yield from _overload_lines(result)
-    yield from app_lines(result.status)
+    yield from format_troubled_apps(result.status)
     yield from _old_proxy_lines(result.old_proxy_tasks)
     if not any(cause.id in ("certificate", "authority") for cause in result.causes):
-        yield from certificate_lines(cluster, result.status)
-    if hosts := drained(result.status):
+        yield from format_expiry_notices(cluster, result.status)
+    if hosts := list_drained_agents(result.status):
         yield f"Drained: {host_list(hosts, 60)}; after the maintenance: mesosctl undrain {hosts[0]}"
 
     if passed := sum(probe.verdict is ProbeVerdict.PASSED for probe in result.probes):
@@ -108,15 +108,15 @@ def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
             f"Probes: {passed} of {plural(len(result.probes), 'agent')} ran a test task whose log and port were "
             "reachable"
         )
-    yield from _client_lines(result.ways)
+    yield from _describe_client_probes(result.ways)
     skipped = [probe for probe in result.probes if probe.verdict is ProbeVerdict.NOT_PROBED]
     for reason in dict.fromkeys(probe.message for probe in skipped):
         yield f"Not probed: {host_list((probe.host for probe in skipped if probe.message == reason), 60)}: {reason}"
 
-    yield f"doctor {cluster.name}: {verdict(result)}"
+    yield f"doctor {cluster.name}: {format_verdict(result)}"
 
 
-def verdict(result: Examination) -> str:
+def format_verdict(result: Examination) -> str:
     """Return the conclusion for the last line of the output.
 
     An app that fails through its own fault does not change the exit code, but the conclusion then mentions it instead
@@ -146,11 +146,11 @@ def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
         return
     yield click.style("Tasks that still have an old proxy or login:", fg="yellow")
     for app, group in groupby(tasks, key=lambda task: task.app):
-        yield f"  {app}: {some([f'{task.task} on {task.host}' for task in group], 'tasks')}"
+        yield f"  {app}: {list_some([f'{task.task} on {task.host}' for task in group], 'tasks')}"
     yield f"  → restart the apps that use the proxy, as in: mesosctl app restart {tasks[0].app}"
 
 
-def _client_lines(ways: ClientWays) -> Iterator[str]:
+def _describe_client_probes(ways: ClientWays) -> Iterator[str]:
     """Yield a line about the URLs, and a line about the DNS names and VIPs, that the probes have reached."""
     if served := [probe for probe in ways.urls if not probe.fault]:
         urls, hosts = {probe.url for probe in served}, {probe.host for probe in served}
@@ -161,11 +161,11 @@ def _client_lines(ways: ClientWays) -> Iterator[str]:
         yield f"Names: {what} worked for command tasks on {plural(commands, 'agent')}, for containers on {containers}"
 
 
-def _show(label: str, cause: Problem, colour: str) -> None:
+def _show_problem(label: str, cause: Problem, colour: str) -> None:
     where = host_list(filter(None, cause.hosts), 60)
     echo(f"{label} {click.style(cause.title, fg=colour, bold=True)}{f' on {where}' if where else ''}")
     for line in cause.text.splitlines():
-        echo(wrapped(f"   {line}", 3))
+        echo(wrap_text(f"   {line}", 3))
     if cause.fix:
-        echo(wrapped(f"   → {cause.fix}", 5))
+        echo(wrap_text(f"   → {cause.fix}", 5))
     echo()

@@ -28,8 +28,8 @@ import click
 
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, inventory_option, run_options
 from mesosctl.cli.output.run_log import log_line
-from mesosctl.cli.output.summary import exit_code, failures_document
-from mesosctl.cli.screen import Fields, echo, render, would
+from mesosctl.cli.output.summary import build_failures_document, choose_exit_code
+from mesosctl.cli.screen import Fields, echo, render, show_would_change
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import logs as log
@@ -58,10 +58,10 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
     session = Session(inventory, options, uses_proxy=False)
     if dry_run:
         hosts = host_list((host.name for host in session.limit.hosts), 60)
-        return would(f"run the command as root on {hosts}", options.output)
+        return show_would_change(f"run the command as root on {hosts}", options.output)
 
     output_lock = threading.Lock()
-    prefixes = _prefixes(session)
+    prefixes = _make_host_prefixes(session)
 
     def on_line(host: str, line: str) -> None:
         if stream:
@@ -70,13 +70,13 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
 
     with session.run("exec") as run:
         outcomes = execute(run, text, on_line)
-    show = partial(_show, report=run.report, outputs=not stream)
-    render(outcomes, options.output, text=show, document=partial(_document, text, report=run.report))
-    return exit_code(run.report)
+    show = partial(_show_results, report=run.report, outputs=not stream)
+    render(outcomes, options.output, text=show, document=partial(_exec_document, text, report=run.report))
+    return choose_exit_code(run.report)
 
 
-def _document(text: str, outcomes: Mapping[str, ExecResult], report: Report) -> dict[str, object]:
-    def failure(host: str) -> dict[str, str] | None:
+def _exec_document(text: str, outcomes: Mapping[str, ExecResult], report: Report) -> dict[str, object]:
+    def failure_document(host: str) -> dict[str, str] | None:
         host_failure = report.hosts[host].failure
         return asdict(host_failure) if host_failure else None
 
@@ -84,13 +84,13 @@ def _document(text: str, outcomes: Mapping[str, ExecResult], report: Report) -> 
         "cluster": report.cluster,
         "command": text,
         "hosts": {
-            name: {"status": outcome.status, "output": "\n".join(outcome.lines), "failure": failure(name)}
+            name: {"status": outcome.status, "output": "\n".join(outcome.lines), "failure": failure_document(name)}
             for name, outcome in outcomes.items()
         },
     }
 
 
-def _show(outcomes: Mapping[str, ExecResult], report: Report, *, outputs: bool) -> None:
+def _show_results(outcomes: Mapping[str, ExecResult], report: Report, *, outputs: bool) -> None:
     """Print the hosts' outputs if `outputs` is set, and then the hosts that failed, grouped by their error."""
     if outputs:
         _show_outputs(outcomes)
@@ -141,18 +141,18 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
     Merges the service's log files and journals from all hosts by time, and prefixes each line with its host. Times are
     in this machine's time zone.
     """
-    selected_service = log.service_named(service)
+    selected_service = log.find_component(service)
     start = None if since is None else log.parse_since(since)
     session = Session(inventory, options, uses_proxy=False)
-    prefixes = _prefixes(session)
+    prefixes = _make_host_prefixes(session)
 
     def show(entry: LogLine) -> None:
-        log_line(f"{prefixes[entry.host]}{_text(entry)}")
+        log_line(f"{prefixes[entry.host]}{_format_log_line(entry)}")
 
     def show_all(entries: list[LogLine]) -> None:
         for entry in entries:
             show(entry)
-        _show({}, run.report, outputs=False)
+        _show_results({}, run.report, outputs=False)
 
     def render_one(entry: LogLine) -> None:
         render(entry, options.output, text=show, document=asdict, is_one_of_many=True)
@@ -162,24 +162,29 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
         if follow:
             log.follow(run, selected_service, render_one, count=lines, since=start)
         else:
-            entries = log.read(run, selected_service, count=lines, since=start)
+            entries = log.read_lines(run, selected_service, count=lines, since=start)
 
     # Ctrl-C is the normal way to stop following.
     if follow and run.report.interrupted:
         return ExitCode.OK
     if follow:
-        _show({}, run.report, outputs=False)
+        _show_results({}, run.report, outputs=False)
     else:
         render(entries, options.output, text=show_all, document=partial(_log_document, service, run.report))
-    return exit_code(run.report)
+    return choose_exit_code(run.report)
 
 
 def _log_document(service: str, report: Report, entries: list[LogLine]) -> Fields:
     lines = [asdict(entry) for entry in entries]
-    return {"cluster": report.cluster, "service": service, "entries": lines, "failures": failures_document(report)}
+    return {
+        "cluster": report.cluster,
+        "service": service,
+        "entries": lines,
+        "failures": build_failures_document(report),
+    }
 
 
-def _text(entry: LogLine) -> str:
+def _format_log_line(entry: LogLine) -> str:
     """Return a log line with its local time. A line that continues the previous one is indented instead."""
     if entry.follows:
         return f"{'':<24}{entry.text}"
@@ -187,7 +192,7 @@ def _text(entry: LogLine) -> str:
     return f"{moment:%Y-%m-%d %H:%M:%S}.{moment.microsecond // 1000:03d} {entry.text}"
 
 
-def _prefixes(session: Session) -> dict[str, str]:
+def _make_host_prefixes(session: Session) -> dict[str, str]:
     """Return the prefix for each host's lines: its name, padded to a common width, in alternating colours."""
     names = [host.name for host in session.limit.hosts]
     width = max(map(len, names))

@@ -37,7 +37,7 @@ def explain(id: str | None) -> None:
             for row in rows_of_kind:
                 _print_declaration(row)
         else:
-            _paragraph(", ".join(sorted({name for row in rows_of_kind for name in row.ids})))
+            _print_paragraph(", ".join(sorted({name for row in rows_of_kind for name in row.ids})))
 
 
 def _print_declaration(row: Declaration) -> None:
@@ -45,11 +45,11 @@ def _print_declaration(row: Declaration) -> None:
     fields = {_MEANINGS.get(row.kind, "Meaning"): row.meaning, "How it works": row.method, "What to do": row.advice}
     for heading, text in fields.items():
         if text:
-            _paragraph(_LINK.sub(r"\1", f"{heading}: {text}"))
+            _print_paragraph(_LINK.sub(r"\1", f"{heading}: {text}"))
     if row.aliases:
-        _paragraph(f"Ids of this problem: {', '.join((*row.ids, *row.aliases))}")
+        _print_paragraph(f"Ids of this problem: {', '.join((*row.ids, *row.aliases))}")
 
 
-def _paragraph(text: str) -> None:
+def _print_paragraph(text: str) -> None:
     width = min(shutil.get_terminal_size().columns, 100)
     echo(textwrap.fill(text, width, initial_indent="  ", subsequent_indent="    ", break_on_hyphens=False))

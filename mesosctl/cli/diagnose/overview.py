@@ -11,7 +11,7 @@ from dataclasses import asdict
 
 import click
 
-from mesosctl.cli.common import output_option, table
+from mesosctl.cli.common import output_option, print_table
 from mesosctl.cli.connection import complete_id, connection_options
 from mesosctl.cli.screen import echo, render
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -23,7 +23,7 @@ from mesosctl.inspection.apps.overview import (
     list_nodes,
     list_tasks,
 )
-from mesosctl.support.text import duration
+from mesosctl.support.text import format_duration
 from mesosctl.transport import server_time
 
 UNKNOWN = "?"
@@ -56,7 +56,9 @@ def nodes(sort: str, output: str, connection: ClusterConnection) -> None:
 
 def _show_nodes(listed: Sequence[AgentOverview]) -> None:
     if listed:
-        table([("HOST", "STATE", "TASKS", "CPUS", "USED", "MEM", "USED", "DISK", "USED"), *map(_node_row, listed)], 3)
+        print_table(
+            [("HOST", "STATE", "TASKS", "CPUS", "USED", "MEM", "USED", "DISK", "USED"), *map(_node_row, listed)], 3
+        )
     else:
         echo("No agent is registered")
 
@@ -103,7 +105,7 @@ def _show_tasks(listing: TaskListing) -> None:
         return
     rows = [("APP", "TASK", "HOST", "STATE", "HEALTH", "AGE", "CPUS", "MEM", "DISK"), *map(_task_row, listing.tasks)]
     has_disk = any(task.disk.allocated or task.disk.used for task in listing.tasks)
-    table([row if has_disk else row[:-1] for row in rows], 6)
+    print_table([row if has_disk else row[:-1] for row in rows], 6)
 
 
 def _node_row(node: AgentOverview) -> tuple[str, ...]:
@@ -117,23 +119,23 @@ def _node_row(node: AgentOverview) -> tuple[str, ...]:
         else:
             share = f" {amount.allocated_percent:.0f}%" if amount.total else ""
             used = UNKNOWN if amount.used_percent is None else f"{amount.used_percent:.0f}%"
-            cells += [_fraction(name, amount.allocated, amount.total) + share, used]
+            cells += [_format_fraction(name, amount.allocated, amount.total) + share, used]
     return tuple(cells)
 
 
 def _task_row(task: TaskOverview) -> tuple[str, ...]:
     """Return a task's row. A task without a Marathon app shows its framework's name in parentheses instead."""
     health = "-" if task.healthy is None else "healthy" if task.healthy else "unhealthy"
-    since = duration(server_time.now() - task.started) if task.started else "-"
+    since = format_duration(server_time.now() - task.started) if task.started else "-"
     amounts = {name: getattr(task, name) for name in RESOURCES}
     use = (
-        _fraction(name, amount.used, amount.allocated) if amount.allocated or amount.used else "-"
+        _format_fraction(name, amount.used, amount.allocated) if amount.allocated or amount.used else "-"
         for name, amount in amounts.items()
     )
     return (task.app or f"({task.framework})", task.short, task.host, task.state, health, since, *use)
 
 
-def _fraction(resource: str, part: float | None, whole: float) -> str:
+def _format_fraction(resource: str, part: float | None, whole: float) -> str:
     """Return `part/whole` in a common unit, such as `0.25/2` for CPUs, or `96/512M` and `1.5/16G` for megabytes.
 
     If `part` is None, it is shown as `?`.

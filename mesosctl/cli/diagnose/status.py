@@ -23,7 +23,7 @@ from mesosctl.cli.output import status_table
 from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.control_machine import misleads
+from mesosctl.inspection.control_machine import makes_status_misleading
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster
 
@@ -57,10 +57,10 @@ def _show(cluster: Cluster, status: ClusterStatus, *, watch: float | None) -> No
     if watch:
         click.clear()
         echo(f"{time.strftime('%H:%M:%S')}, every {watch:g} s")
-    status_table.show(cluster, status)
+    status_table.show_status(cluster, status)
 
 
 def _document(cluster: Cluster, status: ClusterStatus) -> Fields:
     # The open ports are derived from the inventory, so they are not listed if the inventory is known to be wrong.
-    open_ports = [] if misleads(status.out_of_date) else status_table.unprotected_ports(cluster)
-    return {"cluster": cluster.name, "green": status.green, **status.document(), "open_ports": open_ports}
+    open_ports = [] if makes_status_misleading(status.out_of_date) else status_table.list_unprotected_ports(cluster)
+    return {"cluster": cluster.name, "green": status.green, **status.to_document(), "open_ports": open_ports}

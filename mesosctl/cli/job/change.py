@@ -9,11 +9,11 @@ import click
 
 from mesosctl.cli.common import dry_run_option, needless_yes_option, yes_option
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.jobs import ApplyJobsView, DestroyJobsView
 from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.cli.perform import perform_on_marathon
-from mesosctl.definitions.files import files_in, read
+from mesosctl.definitions.files import expand_folders, read
 from mesosctl.definitions.jobs import as_jobs, job_id
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -21,7 +21,7 @@ from mesosctl.operations.apps.jobs import ApplyJobs, DestroyJobs
 
 
 @click.command(short_help="Create or update jobs and their schedules from definitions.")
-@documented("job apply")
+@with_output_document("job apply")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(allow_dash=True))
 @accept_mistake_option
 @dry_run_option
@@ -33,14 +33,14 @@ def apply(files: tuple[str, ...], accepted: tuple[str, ...], dry_run: bool, conn
     A job gets exactly the `schedules` of its definition. Nothing is changed unless all definitions are valid. Running
     tasks are left alone.
     """
-    definitions = as_jobs(definition for file in files_in(files) for definition in read(file))
+    definitions = as_jobs(definition for file in expand_folders(files) for definition in read(file))
     return perform_on_marathon(
         ApplyJobs(definitions=definitions, accepted=accepted), ApplyJobsView(), connection, dry_run=dry_run
     )
 
 
 @click.command(short_help="Destroy jobs with their schedules and history.")
-@documented("job destroy")
+@with_output_document("job destroy")
 @click.argument("ids", metavar="ID...", nargs=-1, required=True)
 @click.option("-f", "--force", is_flag=True, help="Stop active runs. Without it, a job with one is refused.")
 @yes_option

@@ -13,7 +13,7 @@ import click
 
 from mesosctl.cli.common import dry_run_option, needless_yes_option, treat_termination_as_interrupt
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.job_runs import RunJobView, show_remark, write_output
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.definitions.jobs import job_id
@@ -27,7 +27,7 @@ _CPUS, _MEM = 0.1, 128.0
 
 
 @click.command(short_help="Run a job, a command or an image now, and exit with its exit code.")
-@documented("job run")
+@with_output_document("job run")
 @click.argument("id", required=False)
 @click.option("--cmd", metavar="COMMAND", help="Run this shell command instead of a stored job.")
 @click.option("--image", metavar="IMAGE", help="Run this Docker image instead of a stored job.")

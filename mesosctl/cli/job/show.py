@@ -9,11 +9,11 @@ import click
 
 from mesosctl.cli.common import output_option
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.output.job_runs import history_document, jobs_document, show_history, show_jobs
+from mesosctl.cli.output.job_runs import build_history_document, build_jobs_document, show_history, show_jobs
 from mesosctl.cli.screen import render
 from mesosctl.definitions.jobs import job_id
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.job_runs import job_with_runs, list_jobs
+from mesosctl.inspection.apps.job_runs import fetch_job_with_runs, list_jobs
 
 
 @click.command("list")
@@ -22,7 +22,7 @@ from mesosctl.inspection.apps.job_runs import job_with_runs, list_jobs
 def list_(output: str, connection: ClusterConnection) -> None:
     """List the jobs with their next run and their last result."""
     jobs = list_jobs(connection)
-    render(jobs, output, text=show_jobs, document=jobs_document)
+    render(jobs, output, text=show_jobs, document=build_jobs_document)
 
 
 @click.command(short_help="Show a job's active, finished and missed runs.")
@@ -31,5 +31,5 @@ def list_(output: str, connection: ClusterConnection) -> None:
 @connection_options
 def history(id: str, output: str, connection: ClusterConnection) -> None:
     """Show a job's active runs, and its last ten successful, failed and missed ones, the oldest first."""
-    job = job_with_runs(connection, job_id(id))
-    render(job, output, text=show_history, document=history_document)
+    job = fetch_job_with_runs(connection, job_id(id))
+    render(job, output, text=show_history, document=build_history_document)

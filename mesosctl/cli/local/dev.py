@@ -13,7 +13,7 @@ import click
 
 from mesosctl import dev as cluster
 from mesosctl.cli.common import dry_run_option
-from mesosctl.cli.screen import echo, would
+from mesosctl.cli.screen import echo, show_would_change
 from mesosctl.errors import ExitCode, MesosctlError
 
 
@@ -32,8 +32,8 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
     if context.invoked_subcommand:
         return None
     if dry_run:
-        cluster.refuse_second()
-        return would("start a master, an agent and Marathon on this machine")
+        cluster.refuse_second_cluster()
+        return show_would_change("start a master, an agent and Marathon on this machine")
 
     # Treat these signals like Ctrl-C, so that they stop the cluster too.
     for signal_number in (signal.SIGTERM, signal.SIGHUP):
@@ -43,10 +43,10 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
 
     try:
         heading = f"The cluster is running after {time.monotonic() - started_at:.1f} s."
-        _show(dev_cluster, heading, stop="mesosctl dev stop" if detach else "Ctrl-C")
+        _show_cluster(dev_cluster, heading, stop="mesosctl dev stop" if detach else "Ctrl-C")
         if detach:
             return ExitCode.OK
-        while not (exited_program := dev_cluster.ended()):
+        while not (exited_program := dev_cluster.find_exited_program()):
             time.sleep(0.5)
     except KeyboardInterrupt:
         echo("\nStopping …")
@@ -56,7 +56,7 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
     # One of the programs has exited. That is an error, unless `mesosctl dev stop` has stopped it.
     if cluster.was_stopped(dev_cluster):
         return ExitCode.OK
-    log_tail = cluster.last_lines(dev_cluster, exited_program)
+    log_tail = cluster.read_log_tail(dev_cluster, exited_program)
     cluster.stop(dev_cluster)
     raise MesosctlError(f"{exited_program} has exited, so the cluster was stopped:\n{log_tail}")
 
@@ -66,12 +66,14 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
 @click.pass_context
 def stop(context: click.Context, dry_run: bool) -> ExitCode:
     """Stop the cluster and its apps."""
-    dev_cluster = cluster.recorded()
+    dev_cluster = cluster.read_cluster_record()
     if not dev_cluster:
         echo("no cluster is running")
         return ExitCode.OK
     if dry_run or (context.parent and context.parent.params["dry_run"]):
-        return would("stop the cluster and its apps" + ("" if dev_cluster.keep else ", and delete its state"))
+        return show_would_change(
+            "stop the cluster and its apps" + ("" if dev_cluster.keep else ", and delete its state")
+        )
     cluster.stop(dev_cluster)
     echo("stopped" + ("; its state is kept" if dev_cluster.keep else ""))
     return ExitCode.OK
@@ -80,17 +82,17 @@ def stop(context: click.Context, dry_run: bool) -> ExitCode:
 @dev.command(short_help="Show whether the cluster is running, and its addresses.")
 def status() -> ExitCode:
     """Show whether the cluster is running, and its addresses. Exits with 1 if it is not."""
-    dev_cluster = cluster.recorded()
+    dev_cluster = cluster.read_cluster_record()
     if not dev_cluster:
         raise MesosctlError("no cluster is running", fix="start one: mesosctl dev")
-    if exited_program := dev_cluster.ended():
+    if exited_program := dev_cluster.find_exited_program():
         fix = f"its log is {dev_cluster.log(exited_program)}; stop the rest with: mesosctl dev stop"
         raise MesosctlError(f"{exited_program} has exited", fix=fix)
-    _show(dev_cluster, "The cluster is running.", stop="mesosctl dev stop")
+    _show_cluster(dev_cluster, "The cluster is running.", stop="mesosctl dev stop")
     return ExitCode.OK
 
 
-def _show(dev_cluster: cluster.DevCluster, heading: str, *, stop: str) -> None:
+def _show_cluster(dev_cluster: cluster.DevCluster, heading: str, *, stop: str) -> None:
     """Print the cluster's addresses and how to run a first app. `stop` tells the user how to stop the cluster."""
     marathon = dev_cluster.urls["marathon"]
     echo(f"{heading}\n")

@@ -21,7 +21,7 @@ from click.core import ParameterSource
 
 from mesosctl import lab as labs
 from mesosctl.cli.common import dry_run_option, output_option
-from mesosctl.cli.screen import echo, render, would
+from mesosctl.cli.screen import echo, render, show_would_change
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.lab.state import Progress
 from mesosctl.support.text import plural
@@ -101,30 +101,30 @@ def up(
 
     The first lab of a release or an image builds the hosts' image, which takes a few minutes.
     """
-    system = labs.Release(release) if image is None else _user_image(image, baked=baked)
+    system = labs.Release(release) if image is None else _parse_from_option(image, baked=baked)
     if dry_run:
-        if _exists(name):
+        if _lab_exists(name):
             echo(f"the lab {name} already exists", err=True)
             return ExitCode.OK
-        return would(f"create the lab {name} with {plural(hosts, 'host')}", output)
+        return show_would_change(f"create the lab {name} with {plural(hosts, 'host')}", output)
 
     kind = labs.ImageKind.BAKED if baked else labs.ImageKind.PLAIN
-    with _progress() as progress:
+    with _show_progress() as progress:
         new_lab = labs.up(name, hosts, kind, progress, system)
-    text = new_lab.inventory_text()
+    text = new_lab.read_inventory()
     if inventory:
         new_lab.copy_inventory(inventory)
 
     render(
         new_lab,
         output,
-        text=partial(_show_new, inventory),
-        document=lambda new_lab: {**_described(new_lab), "inventory": text},
+        text=partial(_show_new_lab, inventory),
+        document=lambda new_lab: {**_build_lab_document(new_lab), "inventory": text},
     )
     return ExitCode.OK
 
 
-def _user_image(image: str, *, baked: bool) -> labs.UserImage:
+def _parse_from_option(image: str, *, baked: bool) -> labs.UserImage:
     """Return the image that `--from` selects.
 
     Raises UsageError if `--release` or `--baked` is given too, since those apply only to the lab's own images.
@@ -137,7 +137,7 @@ def _user_image(image: str, *, baked: bool) -> labs.UserImage:
     return labs.UserImage(image)
 
 
-def _show_new(inventory: Path | None, new_lab: labs.Lab) -> None:
+def _show_new_lab(inventory: Path | None, new_lab: labs.Lab) -> None:
     """Print the new lab's inventory, or the path of the file that it was written to, and warn that it has no
     passwords.
     """
@@ -145,7 +145,7 @@ def _show_new(inventory: Path | None, new_lab: labs.Lab) -> None:
         names = ", ".join(host.name for host in new_lab.hosts)
         echo(f"up: {names}; the inventory is {inventory}")
     else:
-        echo(new_lab.inventory_text(), nl=False)
+        echo(new_lab.read_inventory(), nl=False)
     echo(WITHOUT_PASSWORDS, err=True)
 
 
@@ -153,7 +153,7 @@ def _show_new(inventory: Path | None, new_lab: labs.Lab) -> None:
 @output_option
 def list_(output: str) -> None:
     """List the labs and their hosts."""
-    render(labs.labs(), output, text=_show_labs, document=lambda existing: list(map(_described, existing)))
+    render(labs.labs(), output, text=_show_labs, document=lambda existing: list(map(_build_lab_document, existing)))
 
 
 def _show_labs(existing: Sequence[labs.Lab]) -> None:
@@ -161,7 +161,7 @@ def _show_labs(existing: Sequence[labs.Lab]) -> None:
     rows: list[tuple[str, ...]] = []
     for listed_lab in existing:
         for host in listed_lab.hosts:
-            state = _state(listed_lab, host)
+            state = _describe_host_state(listed_lab, host)
             rows.append((listed_lab.name, host.name, host.address, listed_lab.image, listed_lab.release, state))
     for listed_lab in existing:
         if not listed_lab.hosts:
@@ -200,7 +200,7 @@ def ssh(name: str, host: str, command: tuple[str, ...]) -> None:
 def stop(name: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCode:
     """Power hosts off without a shutdown."""
     if dry_run:
-        return would(f"power off {_known(name, hosts)}")
+        return show_would_change(f"power off {_format_host_names(name, hosts)}")
     labs.find(name).cut_power(*hosts)
     echo(f"off: {', '.join(hosts)}")
     return ExitCode.OK
@@ -213,7 +213,7 @@ def stop(name: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCode:
 def start(name: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCode:
     """Power hosts on again and wait for sshd."""
     if dry_run:
-        return would(f"power on {_known(name, hosts)}")
+        return show_would_change(f"power on {_format_host_names(name, hosts)}")
     labs.find(name).start(*hosts)
     echo(f"on: {', '.join(hosts)}")
     return ExitCode.OK
@@ -230,7 +230,9 @@ def partition(name: str, a: str, b: str, dry_run: bool) -> ExitCode:
     Each is a host name or a list separated by commas. The cut survives a reboot; `mesosctl lab heal` ends it.
     """
     if dry_run:
-        return would(f"cut {_known(name, a.split(','))} from {_known(name, b.split(','))}")
+        return show_would_change(
+            f"cut {_format_host_names(name, a.split(','))} from {_format_host_names(name, b.split(','))}"
+        )
     labs.find(name).partition(a.split(","), b.split(","))
     echo(f"cut: {a} from {b}")
     return ExitCode.OK
@@ -243,7 +245,7 @@ def heal(name: str, dry_run: bool) -> ExitCode:
     """Reconnect all hosts after `mesosctl lab partition`."""
     if dry_run:
         if any(labs.find(name).cuts().values()):
-            return would("reconnect all hosts")
+            return show_would_change("reconnect all hosts")
         echo("no host is cut off")
         return ExitCode.OK
     labs.find(name).heal()
@@ -263,8 +265,10 @@ def load(name: str, image: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCo
     If there is no image named nginx on this machine, one is built from Debian's package.
     """
     if dry_run:
-        return would(f"load {image} on {_known(name, hosts) or 'all hosts with a running engine'}")
-    with _progress() as progress:
+        return show_would_change(
+            f"load {image} on {_format_host_names(name, hosts) or 'all hosts with a running engine'}"
+        )
+    with _show_progress() as progress:
         loaded = labs.load(labs.find(name), image, hosts, progress)
     echo(f"loaded: {image} on {', '.join(host.name for host in loaded)}")
     return ExitCode.OK
@@ -279,19 +283,19 @@ def down(name: str, dry_run: bool) -> ExitCode:
     Removes everything that was created for it, even after a crash, and nothing else.
     """
     if dry_run:
-        if _exists(name):
-            return would(f"remove the lab {name} with all its hosts")
+        if _lab_exists(name):
+            return show_would_change(f"remove the lab {name} with all its hosts")
         echo(f"there is no lab {name}")
         return ExitCode.OK
     echo(f"removed the lab {name}" if labs.down(name) else f"there is no lab {name}")
     return ExitCode.OK
 
 
-def _exists(name: str) -> bool:
+def _lab_exists(name: str) -> bool:
     return any(existing_lab.name == name for existing_lab in labs.labs())
 
 
-def _known(name: str, hosts: Sequence[str]) -> str:
+def _format_host_names(name: str, hosts: Sequence[str]) -> str:
     """Return the names of these hosts of the lab `name`, joined by commas.
 
     Raises UsageError if the lab has no such host, so that a dry run fails as the real command would.
@@ -301,7 +305,7 @@ def _known(name: str, hosts: Sequence[str]) -> str:
 
 
 @contextmanager
-def _progress() -> Iterator[Progress]:
+def _show_progress() -> Iterator[Progress]:
     """Yield a function that prints progress messages to standard error.
 
     On a terminal, each message overwrites the one before, and the last is erased at the end. Otherwise, each message
@@ -318,7 +322,7 @@ def _progress() -> Iterator[Progress]:
         echo("\r\033[K", err=True, nl=False)
 
 
-def _described(shown_lab: labs.Lab) -> dict[str, Any]:
+def _build_lab_document(shown_lab: labs.Lab) -> dict[str, Any]:
     """Return a lab and its hosts for the JSON or YAML output."""
     return {
         "name": shown_lab.name,
@@ -337,7 +341,7 @@ def _described(shown_lab: labs.Lab) -> dict[str, Any]:
     }
 
 
-def _state(host_lab: labs.Lab, host: labs.LabHost) -> str:
+def _describe_host_state(host_lab: labs.Lab, host: labs.LabHost) -> str:
     """Return whether a host is on or off, and from which hosts a network partition cuts it off."""
     cut_from = host_lab.cuts().get(host.name)
     return ("on" if host.running else "off") + (f", cut from {', '.join(cut_from)}" if cut_from else "")

@@ -9,16 +9,16 @@ from __future__ import annotations
 
 from dataclasses import asdict, dataclass
 
-from mesosctl.cli.cluster_view import ClusterView, final_report
-from mesosctl.cli.maintain.draining import moves_document, show_moves
+from mesosctl.cli.cluster_view import ClusterView, get_final_report
+from mesosctl.cli.maintain.draining import build_moves_document, show_moves
 from mesosctl.cli.output import restarts, versions
-from mesosctl.cli.output.summary import exit_code
-from mesosctl.cli.output.tasks_and_volumes import holdings_document, task_lines
-from mesosctl.cli.output.volume_moves import kept_lines, volume_lines, volumes_document
+from mesosctl.cli.output.summary import choose_exit_code
+from mesosctl.cli.output.tasks_and_volumes import build_holdings_document, format_killed_tasks
+from mesosctl.cli.output.volume_moves import format_kept_volumes, format_volume_plan, make_volumes_document
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
-from mesosctl.operations.access.agent_logins import Revoked, revoked_with
+from mesosctl.operations.access.agent_logins import Revoked, find_revoked_secrets
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.hosts.remove import Departure, Update
 from mesosctl.operations.hosts.replace import Succession
@@ -36,11 +36,11 @@ class RemoveView(ClusterView[Departure, Outcome]):
         _show_upgrade(plan, self.cluster)
 
     def show_outcome(self, plan: Departure, outcome: Outcome) -> None:
-        _show_kept(plan)
+        _show_kept_volumes(plan)
         _show_departed(self.cluster, self.host, f"{self.host} has been removed")
 
     def document(self, plan: Departure | None, outcome: Outcome | None) -> Fields:
-        return _document(plan, self.cluster) if plan else {"host": self.host}
+        return _build_departure_document(plan, self.cluster) if plan else {"host": self.host}
 
 
 @dataclass
@@ -53,7 +53,7 @@ class ReplaceView(ClusterView[Succession, Outcome]):
         """Print what will happen to the new host, and then what will happen to the old one."""
         host = plan.new
         echo(f"  {host.name} ({host.address}) will get the settings of {self.old}: {', '.join(sorted(host.roles))}")
-        for key in _fingerprints(plan):
+        for key in _list_fingerprints(plan):
             echo(f"  {host.name} will be trusted by its SSH host key {key}")
         if host.has(Role.ZOOKEEPER):
             echo(f"  ZooKeeper: {host.name} will join as server {host.zookeeper_id}")
@@ -64,15 +64,15 @@ class ReplaceView(ClusterView[Succession, Outcome]):
         _show_upgrade(plan.departure, self.cluster)
 
     def show_outcome(self, plan: Succession, outcome: Outcome) -> None:
-        _show_kept(plan.departure)
+        _show_kept_volumes(plan.departure)
         _show_departed(self.cluster, self.old, f"{plan.new.name} has replaced {self.old}")
 
     def document(self, plan: Succession | None, outcome: Outcome | None) -> Fields:
         if not plan:
             return {"host": self.old}
-        host, keys = plan.new, _fingerprints(plan)
+        host, keys = plan.new, _list_fingerprints(plan)
         new = {"host": host.name, "address": host.address, "zookeeper_id": host.zookeeper_id, "host_keys": keys}
-        return {"new": new, **_document(plan.departure, self.cluster)}
+        return {"new": new, **_build_departure_document(plan.departure, self.cluster)}
 
 
 @dataclass
@@ -88,31 +88,31 @@ class FinishDepartureView(ClusterView[Update, Outcome]):
     def show_outcome(self, plan: Update, outcome: Outcome) -> None:
         vault = self.cluster.vault
         needs_rotation = vault is not None and self.host in vault.exposed_to
-        echo(f"\n{self.host} has been removed. Next: {_next(self.host, needs_rotation)}")
+        echo(f"\n{self.host} has been removed. Next: {_suggest_next_command(self.host, needs_rotation)}")
 
     def exit_code(self, plan: Update, outcome: Outcome | None) -> ExitCode:
-        report = final_report(plan, outcome)
-        return exit_code(report) if report else ExitCode.OK
+        report = get_final_report(plan, outcome)
+        return choose_exit_code(report) if report else ExitCode.OK
 
     def document(self, plan: Update | None, outcome: Outcome | None) -> Fields:
         return {"host": self.host}
 
 
-def _fingerprints(plan: Succession) -> list[str]:
+def _list_fingerprints(plan: Succession) -> list[str]:
     """Return the fingerprints of the new host's SSH host keys that mesosctl will start to trust."""
     return [scan.key.fingerprint for scan in plan.host_keys if scan.key]
 
 
-def _document(plan: Departure, cluster: Cluster) -> Fields:
-    revoked = revoked_with(cluster, plan.host)
+def _build_departure_document(plan: Departure, cluster: Cluster) -> Fields:
+    revoked = find_revoked_secrets(cluster, plan.host)
     return {
         "host": plan.host.name,
         "roles": sorted(plan.host.roles),
         "force": plan.force,
         "zookeeper_members": list(plan.zookeeper_members),
-        **moves_document(plan.moves),
-        **holdings_document(plan.holdings),
-        **volumes_document(plan),
+        **build_moves_document(plan.moves),
+        **build_holdings_document(plan.holdings),
+        **make_volumes_document(plan),
         "revoked": asdict(revoked) if revoked else None,
     }
 
@@ -135,13 +135,13 @@ def _show_departure(plan: Departure, cluster: Cluster) -> None:
         data = "all logs and all other data" if plan.kept else "all data and logs"
         echo(f"  {name}: everything that mesosctl installed will be removed, with {data}")
 
-    _show_revocation(name, revoked_with(cluster, host))
+    _show_revocation(name, find_revoked_secrets(cluster, host))
     lost = ", and its address added to lost_hosts, so that the other hosts ignore it" if plan.force else ""
     echo(f"  {cluster.path.name}: {name} will be deleted{lost}")
 
 
 def _show_restarts(plan: Update) -> None:
-    for line in restarts.lines(plan.dry_runs):
+    for line in restarts.describe_restarts(plan.dry_runs):
         echo(f"  {line}")
 
 
@@ -171,7 +171,7 @@ def _show_upgrade(plan: Update, cluster: Cluster) -> None:
         wrap=True,
         always=True,
     )
-    for line in versions.forward(cluster, upgrade.dry_run, upgrade.before, {}):
+    for line in versions.format_upgrade_changes(cluster, upgrade.dry_run, upgrade.before, {}):
         echo(line, wrap=True, always=True)
     echo("Services will restart one at a time. To have both, first run: mesosctl upgrade", wrap=True, always=True)
 
@@ -186,7 +186,7 @@ def _show_workloads(plan: Departure) -> None:
     elif host.has(Role.AGENT) and not plan.volumes.is_known:
         echo(f"  persistent volumes on {name} will be given up: their apps will start with empty ones elsewhere")
 
-    for line in (*task_lines(plan.unplanned_tasks), *volume_lines(plan)):
+    for line in (*format_killed_tasks(plan.unplanned_tasks), *format_volume_plan(plan)):
         echo(line)
 
 
@@ -194,15 +194,15 @@ def _show_revocation(name: str, revoked: Revoked | None) -> None:
     """Print which credentials of the leaving host will be revoked, and whether shared secrets need rotating."""
     if not revoked:
         return
-    if what := _revoked_items(revoked):
+    if what := _describe_revoked(revoked):
         echo(f"  {name}: {what} will be revoked")
     if revoked.needs_rotation:
         echo(f"  {name} held secrets that other hosts also use; they will stay valid until `secure --rotate`")
 
 
-def _show_kept(plan: Departure) -> None:
+def _show_kept_volumes(plan: Departure) -> None:
     """Print the volumes that could not be moved, and whose data remain on the removed host."""
-    if lines := list(kept_lines(plan)):
+    if lines := list(format_kept_volumes(plan)):
         echo("\n" + "\n".join(lines))
 
 
@@ -211,13 +211,13 @@ def _show_departed(cluster: Cluster, name: str, result: str) -> None:
 
     `cluster` is the cluster from before the operation, which still has the host.
     """
-    revoked = revoked_with(cluster, cluster.host(name))
-    if revoked and (what := _revoked_items(revoked)):
+    revoked = find_revoked_secrets(cluster, cluster.host(name))
+    if revoked and (what := _describe_revoked(revoked)):
         echo(f"\n{name}: revoked {what}")
-    echo(f"\n{result}. Next: {_next(name, revoked is not None and revoked.needs_rotation)}")
+    echo(f"\n{result}. Next: {_suggest_next_command(name, revoked is not None and revoked.needs_rotation)}")
 
 
-def _next(name: str, needs_rotation: bool) -> str:
+def _suggest_next_command(name: str, needs_rotation: bool) -> str:
     return (
         f"mesosctl secure --rotate, to revoke the other secrets that {name} held"
         if needs_rotation
@@ -225,7 +225,7 @@ def _next(name: str, needs_rotation: bool) -> str:
     )
 
 
-def _revoked_items(revoked: Revoked) -> str:
+def _describe_revoked(revoked: Revoked) -> str:
     """Return a phrase such as "the credential NAME and its certificate", or "" if nothing is revoked."""
     credential = [f"the credential {revoked.credential}"] if revoked.credential else []
     return " and ".join([*credential, *(["its certificate"] if revoked.certificate else [])])

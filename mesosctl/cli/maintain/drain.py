@@ -12,18 +12,18 @@ import click
 
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, dry_run_option, needless_yes_option, yes_option
-from mesosctl.cli.connection import connection_options, host_session
-from mesosctl.cli.envelope import documented
-from mesosctl.cli.maintain.draining import host_options, moves_document, show_moves, timeout_option
+from mesosctl.cli.connection import connection_options, open_host_session
+from mesosctl.cli.envelope import with_output_document
+from mesosctl.cli.maintain.draining import build_moves_document, host_options, show_moves, timeout_option
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.agents.drain import DrainAgent, DrainPlan, UndrainAgent, agent_named
+from mesosctl.operations.agents.drain import DrainAgent, DrainPlan, UndrainAgent, find_agent
 from mesosctl.operations.base import Outcome, Plan
 
 
 @click.command(short_help="Move all tasks of an agent to other agents.")
-@documented("drain")
+@with_output_document("drain")
 @click.argument("host")
 @dry_run_option
 @yes_option
@@ -39,8 +39,8 @@ def drain(
     The plan lists every task that will be killed. If the drain is interrupted, run it again. The agent stays drained
     until `mesosctl undrain`.
     """
-    session = host_session(connection, options, needs_ssh=False)
-    operation = DrainAgent(agent_named(session.cluster, host), timeout)
+    session = open_host_session(connection, options, needs_ssh=False)
+    operation = DrainAgent(find_agent(session.cluster, host), timeout)
     return session.perform(operation, DrainView(session, host), yes=yes, dry_run=dry_run)
 
 
@@ -63,11 +63,15 @@ class DrainView(ClusterView[DrainPlan, Outcome]):
     def document(self, plan: DrainPlan | None, outcome: Outcome | None) -> Fields:
         if not plan:
             return {"host": self.host}
-        return {"host": self.host, "was_drained": plan.moves.agent.state == "DRAINED", **moves_document(plan.moves)}
+        return {
+            "host": self.host,
+            "was_drained": plan.moves.agent.state == "DRAINED",
+            **build_moves_document(plan.moves),
+        }
 
 
 @click.command(short_help="Let a drained agent run tasks again.")
-@documented("undrain")
+@with_output_document("undrain")
 @click.argument("host")
 @dry_run_option
 @host_options
@@ -75,8 +79,8 @@ class DrainView(ClusterView[DrainPlan, Outcome]):
 @needless_yes_option
 def undrain(host: str, dry_run: bool, options: RunOptions, connection: ClusterConnection) -> ExitCode:
     """Let the agent of HOST run tasks again, also after a drain that was interrupted."""
-    session = host_session(connection, options, needs_ssh=False)
-    operation = UndrainAgent(agent_named(session.cluster, host))
+    session = open_host_session(connection, options, needs_ssh=False)
+    operation = UndrainAgent(find_agent(session.cluster, host))
     return session.perform(operation, UndrainView(session, host), yes=True, dry_run=dry_run)
 
 

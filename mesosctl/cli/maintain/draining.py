@@ -57,14 +57,18 @@ def departure_options(host: str) -> Callable[[Function], Function]:
     return decorate
 
 
-def moves_document(plan: Moves | None) -> Fields:
+def build_moves_document(plan: Moves | None) -> Fields:
     """Return the JSON fields that list the tasks which will be moved or killed. Without a plan, the lists are empty."""
     if not plan:
         return {"apps": [], "frameworks": [], "job_runs": []}
-    return {"apps": list(map(_move_document, plan.moves)), "frameworks": plan.others, "job_runs": runs_document(plan)}
+    return {
+        "apps": list(map(_build_move_document, plan.moves)),
+        "frameworks": plan.others,
+        "job_runs": build_runs_document(plan),
+    }
 
 
-def _move_document(move: Move) -> Fields:
+def _build_move_document(move: Move) -> Fields:
     return {
         "id": move.app,
         "instances": move.instances,
@@ -76,7 +80,7 @@ def _move_document(move: Move) -> Fields:
     }
 
 
-def runs_document(plan: Moves | None) -> list[dict[str, str]]:
+def build_runs_document(plan: Moves | None) -> list[dict[str, str]]:
     """Return the JSON entries for the job runs that are active on the agent."""
     return [run._asdict() for run in plan.runs] if plan else []
 
@@ -89,23 +93,23 @@ def show_moves(plan: Moves, except_for: Collection[str] = ()) -> None:
     killed = click.style("will be killed", fg="red")
     for move in (move for move in plan.moves if move.app not in except_for):
         if move.replaced:
-            echo(f"  {move.app}: {_share(len(move.replaced), move)} will be replaced elsewhere first")
+            echo(f"  {move.app}: {_describe_instance_count(len(move.replaced), move)} will be replaced elsewhere first")
         if move.killed:
-            echo(f"  {move.app}: {_share(move.killed, move)} {killed}, because {move.reason}")
+            echo(f"  {move.app}: {_describe_instance_count(move.killed, move)} {killed}, because {move.reason}")
         if move.waits:
             echo(f"    {click.style('the drain will have to wait', fg='yellow')}: {move.waits}")
 
-    for line in unmoved_lines(plan):
+    for line in describe_unmovable_tasks(plan):
         echo(f"  {line}")
     if not (plan.moves or plan.others or plan.runs):
         echo(f"{plan.agent.hostname} has no tasks")
 
 
-def _share(count: int, move: Move) -> str:
+def _describe_instance_count(count: int, move: Move) -> str:
     return "its only instance" if move.instances == 1 else f"{count} of {move.instances} instances"
 
 
-def unmoved_lines(plan: Moves) -> Iterator[str]:
+def describe_unmovable_tasks(plan: Moves) -> Iterator[str]:
     """Yield a line for each job run and each other framework on the agent. A drain cannot move their tasks."""
     killed = click.style("will be killed", fg="red")
     for run in plan.runs:

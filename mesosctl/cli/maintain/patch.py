@@ -14,9 +14,9 @@ import click
 
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, accept_option, dry_run_option, run_options_without, yes_option
-from mesosctl.cli.connection import connection_options, host_session
-from mesosctl.cli.envelope import documented
-from mesosctl.cli.maintain.draining import runs_document, timeout_option, unmoved_lines
+from mesosctl.cli.connection import connection_options, open_host_session
+from mesosctl.cli.envelope import with_output_document
+from mesosctl.cli.maintain.draining import build_runs_document, describe_unmovable_tasks, timeout_option
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -24,18 +24,18 @@ from mesosctl.model import Cluster, Role
 from mesosctl.operations.patch.needs import ON_REQUEST
 from mesosctl.operations.patch.operation import Patch, Patched, PatchPlan
 from mesosctl.operations.patch.planning import Turn, is_server
-from mesosctl.support.text import host_list, plural, some
+from mesosctl.support.text import host_list, list_some, plural
 
 
-def _options(function: Callable[..., Any]) -> Any:
+def _add_shared_options(function: Callable[..., Any]) -> Any:
     """Decorate a command with the options that `patch` and `reboot` have in common."""
     on_hosts = run_options_without("timeout", "output")
     return dry_run_option(yes_option(accept_option(timeout_option(on_hosts(connection_options(function))))))
 
 
 @click.command(short_help="Install OS updates and reboot where needed, while apps keep running.")
-@documented("patch")
-@_options
+@with_output_document("patch")
+@_add_shared_options
 def patch(timeout: float, **options: Any) -> ExitCode:
     """Install OS updates and reboot where needed, while apps keep running.
 
@@ -44,22 +44,22 @@ def patch(timeout: float, **options: Any) -> ExitCode:
     afterwards. The first failure stops the run; run it again to continue. Mesos and ZooKeeper keep their versions: use
     `mesosctl upgrade` for those.
     """
-    return _perform(Patch(with_updates=True, timeout=timeout), **options)
+    return _perform_patch(Patch(with_updates=True, timeout=timeout), **options)
 
 
 @click.command(short_help="Reboot hosts in a safe order, draining their agents first.")
-@documented("reboot")
-@_options
+@with_output_document("reboot")
+@_add_shared_options
 def reboot(timeout: float, **options: Any) -> ExitCode:
     """Reboot all hosts, or those selected with --limit, while apps keep running.
 
     Works like `mesosctl patch`, without installing updates. If it is interrupted, run it again: hosts that have been
     rebooted are skipped.
     """
-    return _perform(Patch(with_updates=False, timeout=timeout), **options)
+    return _perform_patch(Patch(with_updates=False, timeout=timeout), **options)
 
 
-def _perform(
+def _perform_patch(
     operation: Patch,
     *,
     dry_run: bool,
@@ -69,7 +69,7 @@ def _perform(
     connection: ClusterConnection,
 ) -> ExitCode:
     """Connect to the cluster and run the operation, with the values of the shared options."""
-    session = host_session(connection, options, uses_proxy=operation.with_updates)
+    session = open_host_session(connection, options, uses_proxy=operation.with_updates)
     view = PatchView(session, operation.action)
     return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
 
@@ -83,7 +83,7 @@ class PatchView(ClusterView[PatchPlan, Patched]):
 
     def show_plan(self, plan: PatchPlan, *, dry_run: bool) -> None:
         if plan.turns:
-            echo("\n".join(_plan_lines(plan, self.cluster)))
+            echo("\n".join(_describe_plan(plan, self.cluster)))
 
     def show_outcome(self, plan: PatchPlan, outcome: Patched) -> None:
         updated = sum(bool(turn.needs.updates) for turn in plan.turns)
@@ -96,21 +96,21 @@ class PatchView(ClusterView[PatchPlan, Patched]):
         echo(f"{self.action} {self.cluster.name}: all hosts are up to date, and none needs a reboot")
 
     def document(self, plan: PatchPlan | None, outcome: Patched | None) -> Fields:
-        hosts = [_turn_document(turn) for turn in plan.turns] if plan else []
+        hosts = [_build_turn_document(turn) for turn in plan.turns] if plan else []
         return {"hosts": hosts, "rebooted": outcome.rebooted if outcome else []}
 
 
-def _turn_document(turn: Turn) -> Fields:
+def _build_turn_document(turn: Turn) -> Fields:
     return {
         "host": turn.host.name,
         "updates": turn.needs.updates,
         "reboot": turn.needs.reboot,
         "down": turn.down,
-        "job_runs": runs_document(turn.moves),
+        "job_runs": build_runs_document(turn.moves),
     }
 
 
-def _plan_lines(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
+def _describe_plan(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
     """Yield the lines of the plan: the hosts in order, each with its work and the effects on users.
 
     The first host is marked as the canary, because the others are handled only if it succeeds.
@@ -122,8 +122,8 @@ def _plan_lines(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
     for turn in plan.turns:
         is_canary = turn is plan.turns[0] and len(plan.turns) > 1 and not plan.is_resumed
         mark = " (canary)" if is_canary else ""
-        yield f"  {click.style(turn.host.name, bold=True)}{mark}: {_work(turn)}"
-        yield from (f"    {line}" for line in _effects(turn, cluster))
+        yield f"  {click.style(turn.host.name, bold=True)}{mark}: {_describe_work(turn)}"
+        yield from (f"    {line}" for line in _describe_effects(turn, cluster))
 
     # Servers are handled one at a time, so only the other hosts after the first can share a batch.
     size = min(plan.batch_size, sum(not is_server(turn.host) for turn in plan.turns[1:]))
@@ -131,18 +131,18 @@ def _plan_lines(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
         yield f"Up to {size} agents will be handled at a time, if the others have room for their tasks."
 
 
-def _work(turn: Turn) -> str:
+def _describe_work(turn: Turn) -> str:
     """Describe what will be done on a host: updates, a reboot, or only ending the drain of its agent."""
     needs = turn.needs
     if not needs.updates:
         reason = "" if needs.reboot == ON_REQUEST else f" ({needs.reboot})"
         return f"reboot{reason}" if needs.reboot else "return its agent to service"
 
-    updates = f"{plural(len(needs.updates), 'update')} ({some(needs.updates, 'packages')})"
+    updates = f"{plural(len(needs.updates), 'update')} ({list_some(needs.updates, 'packages')})"
     return f"{updates}, then a reboot" + ("" if needs.reboot else " if needed")
 
 
-def _effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
+def _describe_effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
     """Yield a line for each app, task or service that will be affected while the host reboots."""
     down = click.style("will be down", fg="red")
     if turn.moves:
@@ -150,7 +150,7 @@ def _effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
             if move.killed:
                 share = f": {move.killed} of {move.instances} instances" if move.killed < move.instances else ""
                 yield f"{move.app}{share} {down} during the reboot, because {move.reason}"
-        yield from unmoved_lines(turn.moves)
+        yield from describe_unmovable_tasks(turn.moves)
     elif turn.host.has(Role.AGENT):
         yield "its agent is not registered, so any tasks there cannot be moved first"
 

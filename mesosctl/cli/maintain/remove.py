@@ -9,22 +9,22 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.connection import host_session
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.connection import open_host_session
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.maintain.departure_views import FinishDepartureView, RemoveView, ReplaceView
 from mesosctl.cli.maintain.draining import departure_options
-from mesosctl.cli.output.transfer import meter
+from mesosctl.cli.output.transfer import show_transfer_progress
 from mesosctl.cli.screen import echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations import membership
-from mesosctl.operations.hosts.remove import FinishDeparture, Remove, has_left_inventory, host_named
+from mesosctl.operations.hosts.remove import FinishDeparture, Remove, has_left_inventory, require_host
 from mesosctl.operations.hosts.replace import Replace
 
 
 @click.command(short_help="Take a host out of the cluster permanently.")
-@documented("remove")
+@with_output_document("remove")
 @click.argument("host")
 @departure_options("HOST")
 def remove(
@@ -44,24 +44,24 @@ def remove(
     data and logs. Only the data of volumes that cannot move stay there. Finally the host is deleted from the inventory.
     Lists all this and asks first. If it is interrupted, run it again.
     """
-    session = host_session(connection, options)
+    session = open_host_session(connection, options)
     if has_left_inventory(session.cluster, host):
         return _finish_departure(session, host, "remove", yes=yes, dry_run=dry_run)
 
-    inventory = _relist(session, host)
+    inventory = _restore_inventory_entry(session, host)
     operation = Remove(
-        host_named(session.cluster, host),
+        require_host(session.cluster, host),
         force=force,
         timeout=timeout,
         delete_volumes=delete_volumes,
-        meter=meter,
+        meter=show_transfer_progress,
         inventory=inventory,
     )
     return session.perform(operation, RemoveView(session, host), yes=yes, dry_run=dry_run)
 
 
 @click.command(short_help="Replace a host with a new one.")
-@documented("replace")
+@with_output_document("replace")
 @click.argument("old")
 @click.argument("new", metavar="NEW=ADDRESS")
 @departure_options("OLD")
@@ -82,17 +82,17 @@ def replace(
     loses its vote, NEW joins with an id of its own, and no host answers OLD if it returns. Lists all this and asks.
     If it is interrupted, run it again.
     """
-    session = host_session(connection, options)
+    session = open_host_session(connection, options)
     if has_left_inventory(session.cluster, old):
         return _finish_departure(session, old, "replace", yes=yes, dry_run=dry_run)
 
-    inventory = _relist(session, old)
+    inventory = _restore_inventory_entry(session, old)
     removal = Remove(
-        host_named(session.cluster, old),
+        require_host(session.cluster, old),
         force=force,
         timeout=timeout,
         delete_volumes=delete_volumes,
-        meter=meter,
+        meter=show_transfer_progress,
         inventory=inventory,
     )
     operation = Replace(session.cluster, removal, new)
@@ -105,7 +105,7 @@ def _finish_departure(session: Session, name: str, action: str, *, yes: bool, dr
     return session.perform(FinishDeparture(action, name), FinishDepartureView(session, name), yes=yes, dry_run=dry_run)
 
 
-def _relist(session: Session, name: str) -> bytes | None:
+def _restore_inventory_entry(session: Session, name: str) -> bytes | None:
     """Put a host that the operator has deleted from the inventory back into the session's copy, so it can be removed.
 
     The host's settings come from the cluster record, the list of members that the servers keep. Any other members that

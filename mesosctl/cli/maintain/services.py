@@ -26,10 +26,10 @@ from mesosctl.cli.output import status_table
 from mesosctl.cli.screen import echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.logs import service_named
-from mesosctl.inspection.status import once_settled
+from mesosctl.inspection.logs import find_component
+from mesosctl.inspection.status import wait_until_settled
 from mesosctl.operations.base import Outcome, Plan
-from mesosctl.operations.hosts.stop_and_restart import StopCluster, StopPlan, restarting
+from mesosctl.operations.hosts.stop_and_restart import StopCluster, StopPlan, make_restart_operation
 from mesosctl.operations.setup.start_cluster import StartCluster
 
 
@@ -51,8 +51,8 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
     if dry_run or code is not ExitCode.OK:
         return code
 
-    status = once_settled(session.status)
-    status_table.show(session.cluster, status)
+    status = wait_until_settled(session.status)
+    status_table.show_status(session.cluster, status)
     return ExitCode.OK if status.is_working else ExitCode.FAILED
 
 
@@ -102,9 +102,9 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
     must be ready before the next one restarts, and the first failure stops the restart. An ingress host closes its
     ports meanwhile, so clients must fall back to another one.
     """
-    component = service_named(service)
+    component = find_component(service)
     session = Session(inventory, options, uses_proxy=False)
-    operation = restarting(component, session.limit.hosts)
+    operation = make_restart_operation(component, session.limit.hosts)
     return session.perform(operation, ServiceRestartView(session, dry_run, diff=diff), yes=yes, dry_run=dry_run)
 
 

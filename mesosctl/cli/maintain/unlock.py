@@ -12,7 +12,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ClusterView, final_report
+from mesosctl.cli.cluster_view import ClusterView, get_final_report
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -21,18 +21,18 @@ from mesosctl.cli.common import (
     run_options_without,
     yes_option,
 )
-from mesosctl.cli.envelope import documented
-from mesosctl.cli.output.summary import failures_document
+from mesosctl.cli.envelope import with_output_document
+from mesosctl.cli.output.summary import build_failures_document
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
-from mesosctl.engine.lock_holder import by_run, locks_text
+from mesosctl.engine.lock_holder import describe_locks, group_by_run
 from mesosctl.errors import ExitCode
 from mesosctl.operations.hosts.unlock import Unlock, Unlocked, UnlockPlan
 from mesosctl.support.text import host_list
 
 
 @click.command(short_help="Release the locks that a killed run has left on the hosts.")
-@documented("unlock")
+@with_output_document("unlock")
 @inventory_option
 @dry_run_option
 @yes_option
@@ -52,12 +52,12 @@ class UnlockView(ClusterView[UnlockPlan, Unlocked]):
     """The view of `unlock`. It lists the locks, and makes the command fail if any host could not be handled."""
 
     def show_plan(self, plan: UnlockPlan, *, dry_run: bool) -> None:
-        for _, hosts in by_run(plan.holders):
-            echo(locks_text({name: plan.holders[name] for name in hosts}))
+        for _, hosts in group_by_run(plan.holders):
+            echo(describe_locks({name: plan.holders[name] for name in hosts}))
 
     def show_result(self, plan: UnlockPlan, outcome: Unlocked | None) -> None:
         """Print which hosts were released, or that none was locked, and then the hosts that have failed."""
-        report = final_report(plan, outcome)
+        report = get_final_report(plan, outcome)
         failures = report.failures if report else {}
         if outcome and outcome.released:
             echo(f"released {host_list(outcome.released, 60)}. Next: run the interrupted command again")
@@ -68,30 +68,30 @@ class UnlockView(ClusterView[UnlockPlan, Unlocked]):
             echo(f"{name}: {failure.cause}: {failure.message}", err=True)
 
     def exit_code(self, plan: UnlockPlan, outcome: Unlocked | None) -> ExitCode:
-        report = final_report(plan, outcome)
+        report = get_final_report(plan, outcome)
         return ExitCode.FAILED if report and report.failures else super().exit_code(plan, outcome)
 
     def document(self, plan: UnlockPlan | None, outcome: Unlocked | None) -> Fields:
-        report = final_report(plan, outcome) if plan else None
+        report = get_final_report(plan, outcome) if plan else None
         return {
-            "locks": list(_locks(plan)) if plan else [],
+            "locks": list(_build_lock_documents(plan)) if plan else [],
             "released": outcome.released if outcome else [],
-            "failures": failures_document(report) if report else {},
+            "failures": build_failures_document(report) if report else {},
         }
 
 
-def _locks(plan: UnlockPlan) -> Iterator[Fields]:
+def _build_lock_documents(plan: UnlockPlan) -> Iterator[Fields]:
     """Yield a JSON entry for each run that holds locks, with the hosts that it has locked."""
-    for holder, hosts in by_run(plan.holders):
+    for holder, hosts in group_by_run(plan.holders):
         yield {
             "run": holder.run,
             "owner": holder.owner,
             "action": holder.action or None,
-            "since": _utc(holder.since) if holder.since else None,
-            "expires": _utc(max(plan.holders[name].expires for name in hosts)),
+            "since": _format_utc(holder.since) if holder.since else None,
+            "expires": _format_utc(max(plan.holders[name].expires for name in hosts)),
             "hosts": hosts,
         }
 
 
-def _utc(moment: float) -> str:
+def _format_utc(moment: float) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ReportView, final_report
+from mesosctl.cli.cluster_view import ReportView, get_final_report
 from mesosctl.cli.common import RunOptions, change_options, inventory_option, run_options
 from mesosctl.cli.output import summary, versions
 from mesosctl.cli.screen import echo
@@ -64,7 +64,7 @@ def upgrade(
     session = Session(inventory, options)
     if finalize:
         return session.perform(Finalize(), FinalizeView(session), yes=yes, dry_run=dry_run)
-    operation = Upgrade(choice.chosen(session.cluster, to))
+    operation = Upgrade(choice.parse_target_versions(session.cluster, to))
     return session.perform(operation, UpgradeView(session, diff=diff), yes=yes, dry_run=dry_run)
 
 
@@ -72,7 +72,7 @@ class UpgradeView(ReportView[UpgradePlan, Upgraded]):
     """The view of `upgrade`. It prints the report of the hosts only if the upgrade was applied or a host has failed."""
 
     def show_plan(self, plan: UpgradePlan, *, dry_run: bool) -> None:
-        _show_versions(self.cluster, plan)
+        _show_upgrade_plan(self.cluster, plan)
         if self.diff and plan.canaries:
             self.show_changes(plan, diffs=True)
         if plan.pending and plan.report.failed and not dry_run:
@@ -85,7 +85,7 @@ class UpgradeView(ReportView[UpgradePlan, Upgraded]):
         if not outcome:
             return
         if outcome.canary_failure:
-            echo(f"\n{versions.after_canary_failure(outcome.canary_failure, 'upgrade')}", wrap=True)
+            echo(f"\n{versions.describe_canary_failure(outcome.canary_failure, 'upgrade')}", wrap=True)
         elif code is ExitCode.OK:
             echo(f"\nNext: {FINALIZE}, or {ROLL_BACK}", wrap=True)
         else:
@@ -117,7 +117,7 @@ class RollbackView(ReportView[RollbackPlan, Outcome]):
 
     def show_plan(self, plan: RollbackPlan, *, dry_run: bool) -> None:
         """Print the versions that will be restored, and warn about what will stop working."""
-        for line in versions.way_back(plan.before, plan.former):
+        for line in versions.format_rollback_changes(plan.before, plan.former):
             echo(line, wrap=True)
 
         if agents := list(plan.former.without_trash):
@@ -141,14 +141,14 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
 
     def show_plan(self, plan: FinalizePlan, *, dry_run: bool) -> None:
         if plan.upgraded:
-            for line in versions.present(self.cluster, plan.upgraded):
+            for line in versions.format_current_versions(self.cluster, plan.upgraded):
                 echo(line, wrap=True)
             echo("These versions will be kept, and rollback will no longer be possible.", wrap=True)
         super().show_plan(plan, dry_run=dry_run)
 
     def has_summary(self, plan: FinalizePlan, outcome: Outcome | None) -> bool:
         # Show the report if a host has failed, because that host may be the only one that was upgraded.
-        report = final_report(plan, outcome)
+        report = get_final_report(plan, outcome)
         return bool(plan.upgraded or not report or report.failed)
 
     def show_advice(self, plan: FinalizePlan, outcome: Outcome | None, code: ExitCode) -> None:
@@ -158,7 +158,7 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
             echo("\nNext: mesosctl plan, which shows what else this version of mesosctl would change", wrap=True)
 
 
-def _show_versions(cluster: Cluster, plan: UpgradePlan) -> None:
+def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:
     """Print which versions will change, which services will restart, and which hosts are the canaries.
 
     A plan without canaries has nothing to upgrade. In that case, say that all hosts are up to date, unless one has
@@ -172,7 +172,7 @@ def _show_versions(cluster: Cluster, plan: UpgradePlan) -> None:
 
     resumes = any(host.upgrading for host in plan.before.values())
     fallback_line = "This continues an unfinished upgrade" if resumes else "Configuration only"
-    for line in [*versions.forward(cluster, plan.report, plan.before, plan.packages)] or [fallback_line]:
+    for line in [*versions.format_upgrade_changes(cluster, plan.report, plan.before, plan.packages)] or [fallback_line]:
         echo(line, wrap=True)
 
     restarts: dict[str, list[str]] = {}
@@ -186,4 +186,4 @@ def _show_versions(cluster: Cluster, plan: UpgradePlan) -> None:
         echo(f"{host_list(names_concerned, 60)}: {note}", wrap=True)
     if plan.finalizes_earlier:
         echo(versions.FINALIZES_EARLIER, wrap=True)
-    echo(versions.canary_line(plan.canaries), wrap=True)
+    echo(versions.describe_canaries(plan.canaries), wrap=True)

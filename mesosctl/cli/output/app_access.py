@@ -13,15 +13,15 @@ from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
 
 
-def access_lines(access: AppAccess) -> Iterator[str]:
+def format_access(access: AppAccess) -> Iterator[str]:
     """Yield a line for each way to reach the app: its URLs, a curl command to try, its DNS name and its VIPs.
 
     URLs that are known not to be served are left out. `format_access_warnings` reports those.
     """
     for url in access.served:
-        yield f"URL: {_reachable_by(url)}"
+        yield f"URL: {_format_url(url)}"
     for url in access.unconfirmed:
-        yield f"URL: {_reachable_by(url)} (not confirmed)"
+        yield f"URL: {_format_url(url)} (not confirmed)"
     if access.trial:
         yield f"try it without DNS: {access.trial}"
     for name in access.names[:1]:
@@ -30,7 +30,7 @@ def access_lines(access: AppAccess) -> Iterator[str]:
         yield f"VIP: {vip}"
 
 
-def warning_lines(access: AppAccess) -> list[str]:
+def format_access_warnings(access: AppAccess) -> list[str]:
     """Return the warnings about URLs that are not served or not confirmed, and Marathon's own, without duplicates."""
     texts: list[str] = []
     for url in access.unserved:
@@ -45,7 +45,7 @@ def warning_lines(access: AppAccess) -> list[str]:
     return [f"warning: {text}" for text in dict.fromkeys(texts)]
 
 
-def excerpt_lines(excerpt: LogExcerpt) -> Iterator[tuple[str, list[str]]]:
+def format_log_excerpt(excerpt: LogExcerpt) -> Iterator[tuple[str, list[str]]]:
     """Yield a heading and the quoted last lines for each of a task's log files.
 
     If the output could not be read, the first item is a heading with the error, and no lines.
@@ -57,5 +57,5 @@ def excerpt_lines(excerpt: LogExcerpt) -> Iterator[tuple[str, list[str]]]:
         yield f"the end of {tail.name} ({origin}):", [f"| {line}" for line in tail.lines]
 
 
-def _reachable_by(url: AppUrl) -> str:
+def _format_url(url: AppUrl) -> str:
     return url.url if url.public else f"{url.url} (internal networks only)"

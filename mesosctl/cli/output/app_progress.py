@@ -11,8 +11,8 @@ import time
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING
 
-from mesosctl.cli.output.app_access import excerpt_lines
-from mesosctl.cli.output.display import lively
+from mesosctl.cli.output.app_access import format_log_excerpt
+from mesosctl.cli.output.display import can_draw_live
 from mesosctl.cli.screen import echo, screen
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.waiting import Snapshot
@@ -41,7 +41,7 @@ class ProgressDisplay:
 
         if quiet:
             return
-        if lively(screen.stream):
+        if can_draw_live(screen.stream):
             from rich import console, live
 
             self._display = AppBoard(title, ids, self._excerpts)
@@ -58,7 +58,7 @@ class ProgressDisplay:
         if self._display:
             self._display.show(snapshot)
 
-    def explain(self, id: str, excerpt: LogExcerpt) -> None:
+    def add_crash_output(self, id: str, excerpt: LogExcerpt) -> None:
         """Show the last output of an app's crashed instance.
 
         With plain lines, it is printed immediately. Otherwise it is kept for the live table and for `close`.
@@ -79,7 +79,7 @@ class ProgressDisplay:
 
 def show_excerpt(id: str, excerpt: LogExcerpt) -> None:
     """Print the last output of an app's failed instance to standard error."""
-    for heading, lines in excerpt_lines(excerpt):
+    for heading, lines in format_log_excerpt(excerpt):
         echo("\n  ".join([f"{id}: {heading}", *lines]), escape=True, err=True)
 
 
@@ -87,37 +87,37 @@ class AppLines:
     """The display for output that is not a terminal: it prints a line for each thing that has changed."""
 
     def __init__(self) -> None:
-        self._said: dict[str, str] = {}
+        self._last_printed: dict[str, str] = {}
 
     def show(self, snapshot: Snapshot) -> None:
         """Print what is new in this snapshot: each app's state, what it waits for, its crashes, and outages of
         Marathon.
         """
         for id, app in snapshot.apps.items():
-            failure = snapshot.failure(app)
+            failure = snapshot.find_failure(app)
             # In a crash loop, the number of instances keeps changing, and a line for each change would be noise.
             if not (failure and app.crash_loop):
-                self._say(id, f"{id}: {app.summary}")
-            if delay := _delay(snapshot, app):
-                self._say(f"{id} waits", f"{id}: {delay}", key=re.sub(r"\d+", "", delay))
+                self._print_if_changed(id, f"{id}: {app.summary}")
+            if delay := _describe_delay(snapshot, app):
+                self._print_if_changed(f"{id} waits", f"{id}: {delay}", key=re.sub(r"\d+", "", delay))
             if failure:
-                self._say(f"{id} failed", f"{id}: {snapshot.crashes(app)}", key=failure.task)
-        self._say("", f"Marathon is not responding: {snapshot.outage}" if snapshot.outage else "")
+                self._print_if_changed(f"{id} failed", f"{id}: {snapshot.describe_crashes(app)}", key=failure.task)
+        self._print_if_changed("", f"Marathon is not responding: {snapshot.outage}" if snapshot.outage else "")
 
-    def _say(self, topic: str, line: str, key: str = "") -> None:
+    def _print_if_changed(self, topic: str, line: str, key: str = "") -> None:
         """Print the line, unless it is empty or the same as the last one for this topic.
 
         If `key` is given, it is compared in place of the line. That is for lines whose times and counts keep changing.
         """
-        if self._said.get(topic, "") != (key or line):
-            self._said[topic] = key or line
+        if self._last_printed.get(topic, "") != (key or line):
+            self._last_printed[topic] = key or line
             if line:
                 echo(line, escape=True)
 
 
-def _delay(snapshot: Snapshot, app: AppState) -> str:
+def _describe_delay(snapshot: Snapshot, app: AppState) -> str:
     """Return what the app is waiting for, or "". Crashes and waits that take only a moment are not reported here."""
-    if obstacle := snapshot.obstacle(app):
+    if obstacle := snapshot.describe_obstacle(app):
         return obstacle if app.status == "unhealthy" else f"an instance is waiting: {obstacle}"
     if app.waits_for == WaitsFor.OTHER_APPS:
         # An app that is ready has had its turn in the deployment, and does not wait for the later ones.
@@ -146,11 +146,11 @@ class AppBoard:
         from rich.table import Table
         from rich.text import Text
 
-        from mesosctl.cli.output.live import clock
+        from mesosctl.cli.output.live import format_clock
 
         snapshot = self._snapshot
         head = Text(no_wrap=True, overflow="ellipsis")
-        head.append(self._title, style="bold").append(f"   {clock(time.monotonic() - self._begun)}")
+        head.append(self._title, style="bold").append(f"   {format_clock(time.monotonic() - self._begun)}")
         if snapshot.steps:
             head.append(f"   step {snapshot.step} of {snapshot.steps}", style="bright_black")
             head.append(f"   {', '.join(snapshot.actions)}", style="bright_black")
@@ -162,12 +162,12 @@ class AppBoard:
             if app is None:
                 table.add_row(id, "", Text("·", style="bright_black"))
                 continue
-            table.add_row(id, _bar(app), app.summary)
-            if delay := _delay(snapshot, app):
+            table.add_row(id, _draw_bar(app), app.summary)
+            if delay := _describe_delay(snapshot, app):
                 notes.append((f"{id}: {delay}", "yellow"))
-            if crashes := snapshot.crashes(app):
+            if crashes := snapshot.describe_crashes(app):
                 notes.append((f"{id}: {crashes}", "red"))
-            for heading, lines in excerpt_lines(self._excerpts.get(id, LogExcerpt())):
+            for heading, lines in format_log_excerpt(self._excerpts.get(id, LogExcerpt())):
                 notes += [(f"  {line}", "") for line in (heading, *lines)]
 
         if snapshot.outage:
@@ -175,7 +175,7 @@ class AppBoard:
         return Group(head, table, *(Text(printable(note), style=style) for note, style in notes), Text())
 
 
-def _bar(app: AppState) -> RenderableType:
+def _draw_bar(app: AppState) -> RenderableType:
     """Return a bar that shows an app's instances by state.
 
     Healthy instances are green, as are running ones if the app has no health checks. Other running instances are cyan,

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from mesosctl.cli.output.app_access import access_lines, warning_lines
+from mesosctl.cli.output.app_access import format_access, format_access_warnings
 from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
-from mesosctl.cli.output.tasks_and_volumes import holdings_document, release_lines, task_lines
-from mesosctl.cli.output.times import age_of
-from mesosctl.cli.output.verdict import show_consequences, show_warnings, verdict_document
+from mesosctl.cli.output.tasks_and_volumes import build_holdings_document, format_killed_tasks, format_released_volumes
+from mesosctl.cli.output.times import format_age
+from mesosctl.cli.output.verdict import build_verdict_document, show_consequences, show_warnings
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import MarathonView
 from mesosctl.inspection.apps.deployments import RunningDeployment
@@ -59,11 +59,11 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
         """
         return False
 
-    def own_fields(self, plan: AnyPlan) -> Fields:
+    def build_command_fields(self, plan: AnyPlan) -> Fields:
         """Return the top-level fields that this command adds to the document."""
         return {}
 
-    def own_app_fields(self, plan: AnyPlan, change: SpecChange) -> Fields:
+    def build_app_fields(self, plan: AnyPlan, change: SpecChange) -> Fields:
         """Return the fields that this command adds to one app's entry in the document."""
         return {}
 
@@ -83,7 +83,10 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
             _show_losses(plan.losses)
 
         show_warnings(plan.verdict, plan.accepted)
-        for text in (*plan.warnings, *(_replacement(running, dry_run=dry_run) for running in plan.replaced)):
+        for text in (
+            *plan.warnings,
+            *(_describe_replaced_deployment(running, dry_run=dry_run) for running in plan.replaced),
+        ):
             echo(f"warning: {text}", escape=True, colour="yellow", err=True)
 
     def show_event(self, event: AppEvent) -> None:
@@ -96,7 +99,7 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
             case Snapshot() if self._progress:
                 self._progress.show(event)
             case CrashOutput() if self._progress:
-                self._progress.explain(event.id, event.excerpt)
+                self._progress.add_crash_output(event.id, event.excerpt)
             case CrashOutput():
                 show_excerpt(event.id, event.excerpt)
             case WatchEnded():
@@ -126,17 +129,21 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
 
         apps: dict[str, Fields] = {
             change.id: {"id": change.id, "change": change.kind, "fields": list(change.fields), "deployment": None}
-            | self.own_app_fields(plan, change)
+            | self.build_app_fields(plan, change)
             for change in plan.changes
         }
 
-        document: Fields = {"apps": list(apps.values()), **self.own_fields(plan), **verdict_document(plan.verdict)}
+        document: Fields = {
+            "apps": list(apps.values()),
+            **self.build_command_fields(plan),
+            **build_verdict_document(plan.verdict),
+        }
         document["replaced_deployments"] = [running.id for running in plan.replaced]
         if plan.losses and plan.losses.holdings is not None:
-            document |= holdings_document(plan.losses.holdings)
+            document |= build_holdings_document(plan.losses.holdings)
 
         for event in self.events:
-            _record(event, document, apps)
+            _add_event_to_document(event, document, apps)
         return document
 
     def _show_report(self, report: AppReport) -> None:
@@ -144,7 +151,7 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
 
         A quiet command prints only the warnings, and only if something is wrong with the app.
         """
-        warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *warning_lines(report.access)]
+        warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *format_access_warnings(report.access)]
         is_fine = report.works and not report.access.warns_of_loss
 
         if self.quiet:
@@ -154,7 +161,7 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
 
         summary = f"{report.id} is {report.reached}" + (f": {report.state.summary}" if report.state else "")
         echo(f"✔ {summary}" if is_fine else f"! {summary}", escape=True, colour="green" if is_fine else "yellow")
-        for line in (*report.addresses, *access_lines(report.access)):
+        for line in (*report.addresses, *format_access(report.access)):
             echo(f"  {line}", escape=True)
         for warning in warnings:
             echo(f"  {warning}", escape=True, colour="yellow")
@@ -177,16 +184,16 @@ def _show_losses(losses: DestructionLosses) -> None:
         return
 
     tasks = (task for agent in losses.holdings for task in agent.tasks)
-    for line in (*task_lines(tasks), *release_lines(losses.holdings)):
+    for line in (*format_killed_tasks(tasks), *format_released_volumes(losses.holdings)):
         echo(line)
 
 
-def _replacement(running: RunningDeployment, *, dry_run: bool) -> str:
-    begun = f"begun {age_of(running.version) or 'some time'} ago" + (f" by {running.by}" if running.by else "")
+def _describe_replaced_deployment(running: RunningDeployment, *, dry_run: bool) -> str:
+    begun = f"begun {format_age(running.version) or 'some time'} ago" + (f" by {running.by}" if running.by else "")
     return f"this {will(dry_run)} replace the deployment {running.id} of {', '.join(running.affected)}, {begun}"
 
 
-def _record(event: AppEvent, document: Fields, apps: Mapping[str, Fields]) -> None:
+def _add_event_to_document(event: AppEvent, document: Fields, apps: Mapping[str, Fields]) -> None:
     """Update the document with what an event reports. `apps` has the document's entry for each app, by id."""
     match event:
         case DeploymentSent():
@@ -201,13 +208,13 @@ def _record(event: AppEvent, document: Fields, apps: Mapping[str, Fields]) -> No
         case RollbackEnded():
             document["rolled_back"] = event.is_complete
             for report in event.reports:
-                apps[report.id].update(_state_fields(report))
+                apps[report.id].update(_build_state_fields(report))
         case AppReport() if event.state:
             urls = [{"url": url.url, "state": url.state, "reason": url.reason} for url in event.access.urls]
-            apps[event.id].update(_state_fields(event), urls=urls, works=event.works)
+            apps[event.id].update(_build_state_fields(event), urls=urls, works=event.works)
 
 
-def _state_fields(report: AppReport) -> Fields:
+def _build_state_fields(report: AppReport) -> Fields:
     if not (app := report.state):
         return {}
     return {

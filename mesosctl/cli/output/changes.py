@@ -13,8 +13,8 @@ from dataclasses import dataclass, field, replace
 
 import click
 
-from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
-from mesosctl.cli.screen import fitted, wrapped
+from mesosctl.cli.output.phrases import describe_change, format_on_hosts, get_added_kind
+from mesosctl.cli.screen import wrap_message, wrap_text
 from mesosctl.model.report import Report, Result, Status
 from mesosctl.support.text import plural
 
@@ -39,30 +39,32 @@ class ChangeOnHosts:
     hosts: list[str] = field(default_factory=list)
 
 
-def lines(report: Report, titles: Mapping[str, str], *, diffs: bool) -> Iterator[str]:
+def format_changes(report: Report, titles: Mapping[str, str], *, diffs: bool) -> Iterator[str]:
     """Yield the lines that list a report's changes under a heading for each stage.
 
     `titles` has the title of each stage by its name, in the order of the stages.
     """
-    for stage, changes in _in_order(grouped(report, diffs=diffs), titles).items():
+    for stage, changes in _sort_stages(group_changes(report, diffs=diffs), titles).items():
         yield ""
-        yield heading(stage, titles)
+        yield format_stage_heading(stage, titles)
         for change in changes:
-            yield fitted(f"  {_headline(phrase(change.result), change.hosts, len(report.hosts))}")
+            yield wrap_message(
+                f"  {_format_change_line(describe_change(change.result), change.hosts, len(report.hosts))}"
+            )
             if diffs and change.result.diff:
-                yield from (f"      {_coloured(line)}" for line in change.result.diff.splitlines())
+                yield from (f"      {_colour_diff_line(line)}" for line in change.result.diff.splitlines())
 
 
-def overview(report: Report, titles: Mapping[str, str]) -> Iterator[str]:
+def format_overview(report: Report, titles: Mapping[str, str]) -> Iterator[str]:
     """Yield the lines of a plan that is meant to fit on one screen.
 
     If there are many additions, such as new files, they are only counted. A change that may replace something is always
     listed.
     """
-    by_stage = _in_order(grouped(report, diffs=False), titles)
-    addition_count = sum(bool(added_kind(change.result)) for changes in by_stage.values() for change in changes)
+    by_stage = _sort_stages(group_changes(report, diffs=False), titles)
+    addition_count = sum(bool(get_added_kind(change.result)) for changes in by_stage.values() for change in changes)
     if addition_count <= LISTED:
-        yield from lines(report, titles, diffs=False)
+        yield from format_changes(report, titles, diffs=False)
         return
 
     yield ""
@@ -70,16 +72,18 @@ def overview(report: Report, titles: Mapping[str, str]) -> Iterator[str]:
     margin = max(map(len, by_stage)) + 1
     for stage, changes in by_stage.items():
         label = click.style(stage.ljust(margin), bold=True)
-        for row in _rows(changes, len(report.hosts)):
-            yield wrapped(label + row, margin + 2)
+        for row in _summarize_stage(changes, len(report.hosts)):
+            yield wrap_text(label + row, margin + 2)
             label = " " * margin
 
 
-def heading(stage: str, titles: Mapping[str, str]) -> str:
+def format_stage_heading(stage: str, titles: Mapping[str, str]) -> str:
     return click.style(f"{titles[stage]} ({stage})" if stage in titles else stage, bold=True)
 
 
-def _in_order(by_stage: Mapping[str, list[ChangeOnHosts]], titles: Mapping[str, str]) -> dict[str, list[ChangeOnHosts]]:
+def _sort_stages(
+    by_stage: Mapping[str, list[ChangeOnHosts]], titles: Mapping[str, str]
+) -> dict[str, list[ChangeOnHosts]]:
     """Return the stages in the order of `titles`.
 
     A stage without a title keeps its position. The run has added such a stage itself, as when a server joins.
@@ -89,34 +93,34 @@ def _in_order(by_stage: Mapping[str, list[ChangeOnHosts]], titles: Mapping[str, 
     return {stage: by_stage[stage] for stage in stages}
 
 
-def _rows(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[str]:
+def _summarize_stage(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[str]:
     """Yield the rows that summarize one stage. `total` is the number of hosts in the run.
 
     There is one row that counts the additions, one for new packages, and one for each other change. A last row lists
     the commands that have no description of their effect.
     """
-    if additions := [change for change in changes if added_kind(change.result) not in ("", "package")]:
-        counts = Counter(added_kind(change.result) for change in additions)
+    if additions := [change for change in changes if get_added_kind(change.result) not in ("", "package")]:
+        counts = Counter(get_added_kind(change.result) for change in additions)
         hosts = list(dict.fromkeys(host for change in additions for host in change.hosts))
-        yield f"add {', '.join(_counted(kind, count) for kind, count in counts.items())} {_place(hosts, total)}"
+        yield f"add {', '.join(_format_count(kind, count) for kind, count in counts.items())} {_format_hosts(hosts, total)}"
 
-    installs = [change.result.effects[0] for change in changes if added_kind(change.result) == "package"]
+    installs = [change.result.effects[0] for change in changes if get_added_kind(change.result) == "package"]
     if packages := dict.fromkeys(name for effect in installs for name in effect.target.split()):
         yield f"install {', '.join(packages)}"
 
     for change in changes:
-        if change.result.message and not added_kind(change.result):
-            yield _headline(phrase(change.result), change.hosts, total)
+        if change.result.message and not get_added_kind(change.result):
+            yield _format_change_line(describe_change(change.result), change.hosts, total)
 
     if steps := [change.result.resource for change in changes if not change.result.message]:
         yield f"apply: {'; '.join(steps)}"
 
 
-def _counted(kind: str, count: int) -> str:
+def _format_count(kind: str, count: int) -> str:
     return f"{plural(count, kind)} of lines" if kind == "block" else plural(count, kind)
 
 
-def grouped(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHosts]]:
+def group_changes(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHosts]]:
     """Return the changes of each stage in the order in which they were made, each with the hosts that share it.
 
     Without `diffs`, changes that differ only in their diffs count as the same.
@@ -132,14 +136,14 @@ def grouped(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHosts]]:
     return {stage: list(changes.values()) for stage, changes in stages.items()}
 
 
-def _headline(text: str, hosts: Sequence[str], total: int) -> str:
-    return f"{click.style(text, fg='yellow')} {_place(hosts, total)}"
+def _format_change_line(text: str, hosts: Sequence[str], total: int) -> str:
+    return f"{click.style(text, fg='yellow')} {_format_hosts(hosts, total)}"
 
 
-def _place(hosts: Sequence[str], total: int) -> str:
-    return click.style(on_hosts(hosts, total), fg="bright_black")
+def _format_hosts(hosts: Sequence[str], total: int) -> str:
+    return click.style(format_on_hosts(hosts, total), fg="bright_black")
 
 
-def _coloured(line: str) -> str:
+def _colour_diff_line(line: str) -> str:
     bold = line.startswith(("---", "+++"))
     return click.style(line, bold=True) if bold else click.style(line, fg=DIFF_COLOURS.get(line[:1]))

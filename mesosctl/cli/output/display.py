@@ -31,11 +31,11 @@ def watch(
     """
     uses_stderr = quiet or bool(screen.hidden_by)
     stream = sys.stderr if uses_stderr else screen.stream
-    if lively(stream) and (uses_stderr or not options.verbose):
-        from mesosctl.cli.output.live import Board, live
+    if can_draw_live(stream) and (uses_stderr or not options.verbose):
+        from mesosctl.cli.output.live import Board, draw_live
 
         board = Board(title, hosts, [stage.name for stage in stages])
-        with live(board, stream):
+        with draw_live(board, stream):
             yield board
     elif uses_stderr:
         yield Silent()
@@ -46,7 +46,7 @@ def watch(
             yield log
 
 
-def lively(stream: TextIO) -> bool:
+def can_draw_live(stream: TextIO) -> bool:
     """Return whether a live table can be drawn: the stream is a terminal, and the environment does not ask for plain
     text.
     """

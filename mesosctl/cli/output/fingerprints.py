@@ -11,10 +11,10 @@ from collections.abc import Iterator, Sequence
 import click
 
 from mesosctl.cli import questions
-from mesosctl.cli.common import table
+from mesosctl.cli.common import print_table
 from mesosctl.cli.layout import GAP
-from mesosctl.cli.screen import echo, fitted, width
-from mesosctl.model.changed_host_keys import replace_command
+from mesosctl.cli.screen import echo, get_line_width, wrap_message
+from mesosctl.model.changed_host_keys import format_replace_command
 from mesosctl.operations.access.host_trust import KeyDecision, KeyVerdict, TrustPlan
 from mesosctl.support.text import host_ranges
 from mesosctl.transport.host_key_scan import HostKeyScan
@@ -23,45 +23,45 @@ ON_THE_HOST = "ssh-keygen -l -f /etc/ssh/ssh_host_{algorithm}_key.pub"
 """The command with which an operator can read the true fingerprint on a host's console."""
 
 
-def show(plan: TrustPlan) -> None:
+def show_keys(plan: TrustPlan) -> None:
     """Print a table of the servers' keys, followed by any problems and warnings."""
-    rows = [("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "STATE"), *map(_row, plan.decisions)]
+    rows = [("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "STATE"), *map(_build_row, plan.decisions)]
     table_width = sum(max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True))
-    if table_width > width():
+    if table_width > get_line_width():
         rows = [(host, state, fingerprint) for host, _, _, fingerprint, state in rows]
-    table(rows)
+    print_table(rows)
 
     for decision in plan.decisions:
         if decision.server.problem:
             echo(f"\n{decision.server.problem}", wrap=True)
-    for alarm in _alarms(plan):
-        echo(click.style(fitted(f"\n{alarm}"), fg="red", bold=True))
+    for alarm in _format_warnings(plan):
+        echo(click.style(wrap_message(f"\n{alarm}"), fg="red", bold=True))
 
 
-def confirm(plan: TrustPlan) -> None:
+def confirm_keys(plan: TrustPlan) -> None:
     """Ask the operator once whether all unconfirmed fingerprints are correct. Raise RefusedError if the answer is
     no.
     """
     questions.require_operator("compare them, then use --yes")
     keys = [decision.server.key for decision in plan.unconfirmed if decision.server.key]
-    commands = dict.fromkeys(ON_THE_HOST.format(algorithm=_algorithm(key.type)) for key in keys)
+    commands = dict.fromkeys(ON_THE_HOST.format(algorithm=_get_algorithm(key.type)) for key in keys)
     instructions = "\n  ".join(["\nOn its console, a host prints its fingerprint with:", *commands])
     question = f"Are these {len(keys)} fingerprints correct?" if len(keys) > 1 else "Is this fingerprint correct?"
     questions.confirm(question, preface=instructions, declined="no key was stored")
 
 
-def _algorithm(key_type: str) -> str:
+def _get_algorithm(key_type: str) -> str:
     """Return the algorithm as it appears in the name of sshd's key file, such as `ecdsa` for ecdsa-sha2-nistp256."""
     return key_type.removeprefix("ssh-").partition("-")[0]
 
 
-def _row(decision: KeyDecision) -> tuple[str, ...]:
+def _build_row(decision: KeyDecision) -> tuple[str, ...]:
     server = decision.server
     key = (server.key.type, server.key.fingerprint) if server.key else ("-", "-")
     return server.host, f"{server.address}:{server.port}", *key, str(server.state)
 
 
-def _alarms(plan: TrustPlan) -> Iterator[str]:
+def _format_warnings(plan: TrustPlan) -> Iterator[str]:
     """Yield a warning for each unexpected key, one for all replaced keys, and one for all other changed keys."""
     for server in plan.servers_with(KeyVerdict.UNEXPECTED):
         yield (
@@ -69,12 +69,12 @@ def _alarms(plan: TrustPlan) -> Iterator[str]:
             "It is NOT trusted."
         )
     if replaced := plan.servers_with(KeyVerdict.REPLACED):
-        yield _change_of(replaced, "replaced.")
+        yield _describe_changed_keys(replaced, "replaced.")
     if changed := plan.servers_with(KeyVerdict.CHANGED):
-        yield "\n".join([_change_of(changed, "NOT trusted."), *_how_to_trust(changed)])
+        yield "\n".join([_describe_changed_keys(changed, "NOT trusted."), *_explain_how_to_trust(changed)])
 
 
-def _change_of(servers: Sequence[HostKeyScan], fate: str) -> str:
+def _describe_changed_keys(servers: Sequence[HostKeyScan], fate: str) -> str:
     """Return the warning that these servers' keys have changed. `fate` completes the sentence "The new key is …"."""
     if len(servers) > 1:
         names = ", ".join(host_ranges([server.host for server in servers]))
@@ -89,10 +89,10 @@ def _change_of(servers: Sequence[HostKeyScan], fate: str) -> str:
     )
 
 
-def _how_to_trust(servers: Sequence[HostKeyScan]) -> Iterator[str]:
+def _explain_how_to_trust(servers: Sequence[HostKeyScan]) -> Iterator[str]:
     """Yield instructions for trusting the new keys. A key that is pinned in the inventory must be corrected there."""
     condition = "If the fingerprints are right" if len(servers) > 1 else "If the fingerprint is right"
     if stored := [server.host for server in servers if not server.pinned]:
-        yield f"{condition}, run: {replace_command(stored)}"
+        yield f"{condition}, run: {format_replace_command(stored)}"
     if pinned := [server.host for server in servers if server.pinned]:
         yield f"{condition}, correct host_keys of {', '.join(host_ranges(pinned))} in the inventory."

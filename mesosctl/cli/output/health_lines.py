@@ -16,7 +16,7 @@ MOST_APPS = 20
 """How many troubled apps are listed at most."""
 
 
-def app_lines(status: ClusterStatus) -> Iterator[str]:
+def format_troubled_apps(status: ClusterStatus) -> Iterator[str]:
     """Yield a line that counts the apps and pods in trouble, and then a line for each, the failing ones first."""
     apps = sorted(status.troubled, key=lambda app: (TROUBLED.index(app.status), app.id))
     if apps:
@@ -32,9 +32,9 @@ def app_lines(status: ClusterStatus) -> Iterator[str]:
         yield f"  and {len(apps) - MOST_APPS} more; --output json lists all"
 
 
-def certificate_lines(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
+def format_expiry_notices(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     """Yield the warnings about certificates that have expired or will soon, each with its fix."""
-    for notice in status.expiry_notices(cluster):
+    for notice in status.list_expiry_notices(cluster):
         message = click.style(notice.text, fg="red" if notice.severity is Severity.ERROR else "yellow")
         yield f"Certificates on {host_list(notice.hosts, 40)}: {message}"
         yield f"  → {notice.fix}"

@@ -13,14 +13,14 @@ from typing import Any
 
 import msgspec
 
-from mesosctl.cli.common import table
-from mesosctl.cli.screen import Fields, echo, would
+from mesosctl.cli.common import print_table
+from mesosctl.cli.screen import Fields, echo, show_would_change
 from mesosctl.cli.view import MarathonView
 from mesosctl.errors import ExitCode
-from mesosctl.inspection.apps.job_runs import ListedRun, last_result, runs_of, trouble
+from mesosctl.inspection.apps.job_runs import ListedRun, describe_trouble, find_last_result, merge_runs
 from mesosctl.operations.apps.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
-from mesosctl.support.text import duration, printable
+from mesosctl.support.text import format_duration, printable
 
 _STATES: Mapping[str, str] = {
     RunState.INITIAL: "waiting",
@@ -44,7 +44,7 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
 
     def show_plan(self, plan: JobRunPlan, *, dry_run: bool) -> None:
         if dry_run:
-            would(f"run {plan.title}")
+            show_would_change(f"run {plan.title}")
 
     def show_event(self, event: RunEvent) -> None:
         if isinstance(event, RunStarted) and not self._quiet:
@@ -64,7 +64,7 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
         if plan is None:
             return {}
         last_known = next((event.run for event in reversed(self.events) if not isinstance(event, RunRemark)), None)
-        return {"id": plan.id, "run": _json(outcome or last_known)}
+        return {"id": plan.id, "run": _to_plain_data(outcome or last_known)}
 
 
 def show_remark(job: str, text: str) -> None:
@@ -83,76 +83,76 @@ def show_jobs(jobs: Sequence[JobStatus]) -> None:
         echo("no jobs")
         return
 
-    _table([("ID", "SCHEDULE", "NEXT RUN", "ACTIVE", "LAST RESULT", "LAST SUCCESS"), *map(_job_row, jobs)])
-    if notes := [f"{job.id}: {note}" for job in jobs if (note := trouble(job))]:
+    _show_table([("ID", "SCHEDULE", "NEXT RUN", "ACTIVE", "LAST RESULT", "LAST SUCCESS"), *map(_build_job_row, jobs)])
+    if notes := [f"{job.id}: {note}" for job in jobs if (note := describe_trouble(job))]:
         for line in ("", *notes):
             echo(line, escape=True)
 
 
-def jobs_document(jobs: Sequence[JobStatus]) -> object:
+def build_jobs_document(jobs: Sequence[JobStatus]) -> object:
     """Return the jobs as Marathon's API has them, except that `activeRuns` is present even if it is empty."""
-    return {"jobs": [_json(job) | {"activeRuns": _json(job.active_runs)} for job in jobs]}
+    return {"jobs": [_to_plain_data(job) | {"activeRuns": _to_plain_data(job.active_runs)} for job in jobs]}
 
 
 def show_history(job: JobStatus) -> None:
     """Print the table of a job's runs, and how many have succeeded, failed and been missed in total."""
-    runs, history = runs_of(job), job.history or RunHistory()
+    runs, history = merge_runs(job), job.history or RunHistory()
     if not runs:
         echo(f"{job.id} has not run yet", escape=True)
         return
 
-    _table([("RUN", "CREATED", "TOOK", "RESULT", "MESSAGE"), *map(_run_row, runs)])
+    _show_table([("RUN", "CREATED", "TOOK", "RESULT", "MESSAGE"), *map(_build_run_row, runs)])
     echo(
         f"\nin total: {history.success_count} succeeded, {history.failure_count} failed, {history.missed_count} missed",
         escape=True,
     )
 
 
-def history_document(job: JobStatus) -> object:
+def build_history_document(job: JobStatus) -> object:
     history = job.history or RunHistory()
     counts = {"success": history.success_count, "failure": history.failure_count, "missed": history.missed_count}
-    return {"id": job.id, "runs": _json(runs_of(job)), "counts": counts}
+    return {"id": job.id, "runs": _to_plain_data(merge_runs(job)), "counts": counts}
 
 
-def local_time(text: str | None) -> str:
+def format_local_time(text: str | None) -> str:
     """Format an ISO timestamp in this machine's time zone. Return "-" if there is none."""
     return f"{datetime.fromisoformat(text).astimezone():%Y-%m-%d %H:%M:%S %Z}" if text else "-"
 
 
-def _job_row(job: JobStatus) -> tuple[str, ...]:
+def _build_job_row(job: JobStatus) -> tuple[str, ...]:
     schedule, upcoming = "-", "-"
     if job.schedules:
         schedule = f"{job.schedules[0].cron} ({job.schedules[0].timezone})"
-        upcoming = local_time(job.next_run_at) if job.next_run_at else "disabled"
+        upcoming = format_local_time(job.next_run_at) if job.next_run_at else "disabled"
 
-    last = last_result(job)
-    success = local_time(job.history.last_success_at if job.history else None)
-    return job.id, schedule, upcoming, str(len(job.active_runs)), _result(last) if last else "-", success
+    last = find_last_result(job)
+    success = format_local_time(job.history.last_success_at if job.history else None)
+    return job.id, schedule, upcoming, str(len(job.active_runs)), _describe_result(last) if last else "-", success
 
 
-def _run_row(run: ListedRun) -> tuple[str, ...]:
+def _build_run_row(run: ListedRun) -> tuple[str, ...]:
     message = "" if run.status == RunState.SUCCESS else run.message
-    return run.id or "-", local_time(run.created_at), _duration(run), _result(run), message
+    return run.id or "-", format_local_time(run.created_at), _format_run_duration(run), _describe_result(run), message
 
 
-def _result(run: ListedRun) -> str:
+def _describe_result(run: ListedRun) -> str:
     state = _STATES.get(run.status, run.status.lower())
     if run.exit_code:
         return f"{state} (exit code {run.exit_code})"
     return f"{state} ({run.count} times)" if run.count > 1 else state
 
 
-def _duration(run: ListedRun) -> str:
+def _format_run_duration(run: ListedRun) -> str:
     if not run.finished_at:
         return "-"
     elapsed = datetime.fromisoformat(run.finished_at) - datetime.fromisoformat(run.created_at)
-    return duration(elapsed.total_seconds())
+    return format_duration(elapsed.total_seconds())
 
 
-def _table(rows: Sequence[tuple[str, ...]]) -> None:
-    table([tuple(map(printable, row)) for row in rows])
+def _show_table(rows: Sequence[tuple[str, ...]]) -> None:
+    print_table([tuple(map(printable, row)) for row in rows])
 
 
-def _json(value: object) -> Any:
+def _to_plain_data(value: object) -> Any:
     """Convert a value to plain JSON types. Tuples become lists and enums become strings, as the YAML output needs."""
     return json.loads(msgspec.json.encode(value))

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from mesosctl.cli.output.diffs import show_diff
-from mesosctl.cli.output.job_runs import local_time
-from mesosctl.cli.output.verdict import show_warnings, verdict_document
+from mesosctl.cli.output.job_runs import format_local_time
+from mesosctl.cli.output.verdict import build_verdict_document, show_warnings
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import MarathonView
 from mesosctl.operations.apps.jobs import JobApplied, JobChange, JobRemoval, JobRemovalPlan, JobsPlan
@@ -40,7 +40,7 @@ class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
 
     def show_event(self, event: JobApplied) -> None:
         line = f"{event.change.id} {_DONE[event.change.kind]}"
-        echo(f"{line}; next run: {local_time(event.next_run_at)}" if event.next_run_at else line, escape=True)
+        echo(f"{line}; next run: {format_local_time(event.next_run_at)}" if event.next_run_at else line, escape=True)
 
     def document(self, plan: JobsPlan | None, outcome: Sequence[JobChange] | None) -> Fields:
         if plan is None:
@@ -48,7 +48,7 @@ class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
         changes = plan.changes if self._dry_run else [event.change for event in self.events]
         return {
             "jobs": [{"id": change.id, "change": change.kind} for change in changes],
-            "findings": verdict_document(plan.verdict)["findings"],
+            "findings": build_verdict_document(plan.verdict)["findings"],
         }
 
 

@@ -9,26 +9,26 @@ from collections.abc import Iterator, Sequence
 
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.inspection.ssh_keys import KeyList, KeyPlace, ListedKey, Section
-from mesosctl.support.text import host_list, some
+from mesosctl.support.text import host_list, list_some
 
 NAMES_SHOWN = 60
 """The most characters that a list of host names may take in a line."""
 
 
-def show(listing: KeyList) -> None:
+def show_keys(listing: KeyList) -> None:
     """Print each existing key with its fingerprint, its file, its public key and its places."""
     for key in listing.keys:
         if not key.public:
             continue
-        echo(f"{key.kind}: {_fingerprint(key)}{' (revoked)' if key.is_revoked else ''}")
+        echo(f"{key.kind}: {_compute_fingerprint(key)}{' (revoked)' if key.is_revoked else ''}")
         if key.file:
             echo(f"  {key.file}")
         echo(f"  {key.public}")
-        for line in _places(key.places):
+        for line in _describe_places(key.places):
             echo(f"  {line}")
 
 
-def document(listing: KeyList) -> list[Fields]:
+def build_document(listing: KeyList) -> list[Fields]:
     """Return the keys for the JSON or YAML output."""
     unchecked = sorted({*listing.search.failures, *listing.search.unsearched})
     return [
@@ -36,16 +36,16 @@ def document(listing: KeyList) -> list[Fields]:
             "key": key.kind,
             "file": str(key.file or ""),
             "public": key.public,
-            "fingerprint": _fingerprint(key),
+            "fingerprint": _compute_fingerprint(key),
             "revoked": key.is_revoked,
-            "places": [_place_document(place) for place in key.places],
+            "places": [_build_place_document(place) for place in key.places],
             "unchecked_hosts": unchecked,
         }
         for key in listing.keys
     ]
 
 
-def warnings(listing: KeyList, cluster: str) -> Iterator[str]:
+def list_warnings(listing: KeyList, cluster: str) -> Iterator[str]:
     """Yield a message for each reason why the list is empty or may be incomplete."""
     if not any(key.public for key in listing.keys):
         yield f"{cluster} has no keys yet; create them with: mesosctl keys push"
@@ -55,13 +55,13 @@ def warnings(listing: KeyList, cluster: str) -> Iterator[str]:
         hosts = [name for name, failure in search.failures.items() if failure.cause == cause]
         yield f"warning: the keys on {host_list(hosts, NAMES_SHOWN)} are not listed: {cause}"
     for name, accounts in search.unsearched.items():
-        yield f"warning: the keys of {some(accounts, 'accounts')} on {name} could not be read"
+        yield f"warning: the keys of {list_some(accounts, 'accounts')} on {name} could not be read"
     if search.commands:
         hosts_text = host_list(search.commands, NAMES_SHOWN)
         yield f"note: on {hosts_text}, sshd also gets keys from its AuthorizedKeysCommand; those are not listed"
 
 
-def _places(places: Sequence[KeyPlace]) -> Iterator[str]:
+def _describe_places(places: Sequence[KeyPlace]) -> Iterator[str]:
     """Yield a line for each account and file that has a key, with the hosts on which it does."""
     hosts_by_place: dict[tuple[str, str], list[str]] = {}
     for place in places:
@@ -76,7 +76,7 @@ def _places(places: Sequence[KeyPlace]) -> Iterator[str]:
         yield f"for {account} on {host_list(dict.fromkeys(hosts), NAMES_SHOWN)}: {file}"
 
 
-def _place_document(place: KeyPlace) -> Fields:
+def _build_place_document(place: KeyPlace) -> Fields:
     return {
         "host": place.host,
         "account": place.account,
@@ -86,7 +86,7 @@ def _place_document(place: KeyPlace) -> Fields:
     }
 
 
-def _fingerprint(key: ListedKey) -> str:
+def _compute_fingerprint(key: ListedKey) -> str:
     from mesosctl.transport.host_keys import parse_key
 
     parsed = parse_key(key.public, key.kind)

@@ -95,7 +95,7 @@ class Board:
 
 
 @contextmanager
-def live(board: Board, stream: TextIO) -> Iterator[None]:
+def draw_live(board: Board, stream: TextIO) -> Iterator[None]:
     """Draw the board on a terminal while the body runs, and erase it afterwards.
 
     The table also disappears for as long as the user is asked a question.
@@ -110,12 +110,12 @@ def live(board: Board, stream: TextIO) -> Iterator[None]:
         active_table.enter_context(table)
 
     @contextmanager
-    def hidden() -> Iterator[None]:
+    def hide_temporarily() -> Iterator[None]:
         active_table.close()
         yield
         show()
 
-    with active_table, keyboard.pausing(hidden):
+    with active_table, keyboard.pausing(hide_temporarily):
         show()
         yield
 
@@ -132,32 +132,37 @@ class LiveView:
         rows = dict(self._board.rows)
         large = len(rows) > self._console.height - FRAME
         # The last line is empty, so that the terminal's echo of Ctrl-C does not disturb the table.
-        return Group(self._title(rows), Text(), self._counts(rows) if large else self._hosts(rows), Text())
+        return Group(
+            self._draw_title(rows),
+            Text(),
+            self._draw_stage_counts(rows) if large else self._draw_host_table(rows),
+            Text(),
+        )
 
-    def _title(self, rows: dict[str, HostRow]) -> Text:
+    def _draw_title(self, rows: dict[str, HostRow]) -> Text:
         now = time.monotonic()
         failed = sum(row.failure is not None for row in rows.values())
         text = Text(no_wrap=True, overflow="ellipsis")
         text.append(self._board.title, style="bold")
-        text.append(f"   {clock(now - self._board.begun)}   {len(rows)} host{'s' if len(rows) != 1 else ''}")
+        text.append(f"   {format_clock(now - self._board.begun)}   {len(rows)} host{'s' if len(rows) != 1 else ''}")
         if failed:
             text.append(f"   {failed} failed", style="red")
         return text
 
-    def _hosts(self, rows: dict[str, HostRow]) -> Table:
+    def _draw_host_table(self, rows: dict[str, HostRow]) -> Table:
         """Return the table with a row for each host: its state in each stage, and its current step or failure."""
-        table = _table()
-        stages = self._stages_that_fit(rows)
+        table = _make_table()
+        stages = self._choose_visible_stages(rows)
         table.add_column("host", no_wrap=True)
         for stage in stages:
             table.add_column(stage, no_wrap=True, min_width=len(stage))
         table.add_column("", no_wrap=True, overflow="ellipsis", ratio=1)
 
         for name, row in rows.items():
-            table.add_row(name, *(self._cell(row.cells.get(stage)) for stage in stages), _now(row))
+            table.add_row(name, *(self._draw_cell(row.cells.get(stage)) for stage in stages), _draw_activity(row))
         return table
 
-    def _stages_that_fit(self, rows: dict[str, HostRow]) -> list[str]:
+    def _choose_visible_stages(self, rows: dict[str, HostRow]) -> list[str]:
         """Return the current stage, and as many of the stages around it as fit the terminal's width."""
         stages = self._board.stages
         begun = [number for number, name in enumerate(stages) if any(name in row.cells for row in rows.values())]
@@ -172,7 +177,7 @@ class LiveView:
                 last -= 1
         return stages[first : last + 1]
 
-    def _cell(self, cell: Cell | None) -> RenderableType:
+    def _draw_cell(self, cell: Cell | None) -> RenderableType:
         if cell is None:
             return Text("·", style="bright_black")
         if not cell.done:
@@ -181,11 +186,11 @@ class LiveView:
             return Text("✘", style="red")
         return Text(f"✔ {cell.changes}", style="yellow") if cell.changes else Text("✔", style="green")
 
-    def _counts(self, rows: dict[str, HostRow]) -> RenderableType:
+    def _draw_stage_counts(self, rows: dict[str, HostRow]) -> RenderableType:
         """Return the display for a large cluster: how many hosts are in each state of each stage, and the slowest
         hosts.
         """
-        table = _table()
+        table = _make_table()
         table.add_column("stage", no_wrap=True)
         for name in ("waiting", "at work", "done", "changed", "failed"):
             table.add_column(name, justify="right", no_wrap=True)
@@ -204,9 +209,9 @@ class LiveView:
             table.add_row(stage, *(Text(str(count) if count else "·", style=style) for count, style in counts), "")
 
         room = self._console.height - FRAME - len(self._board.stages) - 1
-        return Group(table, Text(), *self._slowest(rows, min(room, SLOWEST)))
+        return Group(table, Text(), *self._draw_slowest_hosts(rows, min(room, SLOWEST)))
 
-    def _slowest(self, rows: dict[str, HostRow], room: int) -> Iterator[Text]:
+    def _draw_slowest_hosts(self, rows: dict[str, HostRow], room: int) -> Iterator[Text]:
         """Yield a line for each of the hosts that have been in their stage longest, at most `room` of them."""
         at_work: list[tuple[float, str, str, HostRow]] = []
         for name, row in rows.items():
@@ -216,23 +221,25 @@ class LiveView:
                     at_work.append((cell.begun, name, stage, row))
 
         for begun, name, stage, row in sorted(at_work, key=lambda item: item[0])[: max(room, 0)]:
-            text = Text(f"{name}  {stage}  {clock(time.monotonic() - begun)}  ", no_wrap=True, overflow="ellipsis")
+            text = Text(
+                f"{name}  {stage}  {format_clock(time.monotonic() - begun)}  ", no_wrap=True, overflow="ellipsis"
+            )
             yield text.append(row.step, style="cyan")
 
 
-def _table() -> Table:
+def _make_table() -> Table:
     return Table(box=None, padding=(0, GAP, 0, 0), header_style="bright_black", expand=True)
 
 
-def _now(row: HostRow) -> Text:
+def _draw_activity(row: HostRow) -> Text:
     """Return the last column of a host's row: its failure, or else its current step and how long that has taken."""
     if row.failure:
         return Text(f"{row.failure.cause}: {row.failure.message}".partition("\n")[0], style="red")
     if row.step:
-        return Text(f"{clock(time.monotonic() - row.step_begun)}  {row.step}", style="cyan")
+        return Text(f"{format_clock(time.monotonic() - row.step_begun)}  {row.step}", style="cyan")
     return Text()
 
 
-def clock(seconds: float) -> str:
+def format_clock(seconds: float) -> str:
     """Format a duration as minutes and seconds, such as 0:07 or 12:30."""
     return f"{int(seconds) // 60}:{int(seconds) % 60:02d}"

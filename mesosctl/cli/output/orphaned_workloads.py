@@ -20,18 +20,18 @@ if TYPE_CHECKING:
     from mesosctl.operations.recovery.orphaned_workloads import Losses
 
 
-def loss_lines(losses: Losses) -> Iterator[str]:
+def format_losses(losses: Losses) -> Iterator[str]:
     """Yield the plan's lines about the tasks and volumes that will be lost, or a line that says that none will."""
-    for line in (*task_lines(losses.tasks, "will end"), *losses.volume_lines()):
+    for line in (*format_task_counts(losses.tasks, "will end"), *losses.describe_volumes()):
         yield click.style(line, fg="red")
-    yield from ownerless_lines(losses.ownerless)
+    yield from format_ownerless_volumes(losses.ownerless)
     if losses.unasked:
         yield f"{host_list(losses.unasked, 60)} is not responding: any newer tasks there will be killed once it is back"
     elif not losses.tasks and not losses.volumes:
         yield "no task will end, and no volume will be released"
 
 
-def task_lines(tasks: Iterable[Task], fate: str) -> Iterator[str]:
+def format_task_counts(tasks: Iterable[Task], fate: str) -> Iterator[str]:
     """Yield a line for each app, with the number and hosts of its tasks. `fate` is a phrase such as "will end"."""
     hosts = defaultdict(list)
     for task in tasks:
@@ -40,13 +40,13 @@ def task_lines(tasks: Iterable[Task], fate: str) -> Iterator[str]:
         yield f"{plural(len(names), 'task')} of {app} {fate}, on {host_list(sorted(set(names)), 60)}"
 
 
-def ownerless_lines(volumes: Iterable[Volume]) -> Iterator[str]:
+def format_ownerless_volumes(volumes: Iterable[Volume]) -> Iterator[str]:
     """Yield a message for each volume that will remain on its host without an app."""
     for volume in volumes:
         yield f"the volume of {volume.app} on {volume.host} will stay, but no app will use it\n    {volume.path}"
 
 
-def losses_document(losses: Losses) -> Fields:
+def build_losses_document(losses: Losses) -> Fields:
     """Return the fields that describe the losses in the JSON or YAML output."""
     volumes = [
         {
@@ -58,8 +58,12 @@ def losses_document(losses: Losses) -> Fields:
         }
         for volume in losses.volumes
     ]
-    return {**ending_document(losses.tasks), "released_volumes": volumes, "unasked_agents": list(losses.unasked)}
+    return {
+        **build_ending_tasks_document(losses.tasks),
+        "released_volumes": volumes,
+        "unasked_agents": list(losses.unasked),
+    }
 
 
-def ending_document(tasks: Iterable[Task]) -> Fields:
+def build_ending_tasks_document(tasks: Iterable[Task]) -> Fields:
     return {"ending_tasks": [{"app": task.app, "host": task.host, "id": task.id} for task in tasks]}

@@ -12,7 +12,7 @@ from mesosctl.model.report import Result, Status, Verb
 from mesosctl.support.text import host_list, plural
 
 
-def phrase(result: Result) -> str:
+def describe_change(result: Result) -> str:
     """Return what a pending change will do, or in the past tense what a finished one did."""
     is_done = result.status is Status.CHANGED
     if not result.effects and result.message:
@@ -20,19 +20,20 @@ def phrase(result: Result) -> str:
     if not result.effects:
         return f"{'applied' if is_done else 'apply'}: {result.resource}"
     return " and ".join(
-        f"{_past(effect.verb) if is_done else effect.verb} {effect.target}".rstrip() for effect in result.effects
+        f"{_to_past_tense(effect.verb) if is_done else effect.verb} {effect.target}".rstrip()
+        for effect in result.effects
     )
 
 
-def _past(verb: Verb) -> str:
+def _to_past_tense(verb: Verb) -> str:
     return "stopped" if verb is Verb.STOP else f"{verb.removesuffix('e')}ed"
 
 
-def added_kind(result: Result) -> str:
+def get_added_kind(result: Result) -> str:
     """Return the kind of thing that a change adds, such as "file" or "package", or "" unless that is all it does."""
     return result.effects[0].adds if len(result.effects) == 1 else ""
 
 
-def on_hosts(hosts: Sequence[str], total: int) -> str:
+def format_on_hosts(hosts: Sequence[str], total: int) -> str:
     """Return `on` and the names of the hosts, or `on 5 hosts` if they are all of the run's `total` hosts."""
     return f"on {plural(total, 'host') if len(hosts) == total > 1 else host_list(hosts, 40)}"

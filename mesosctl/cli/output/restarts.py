@@ -12,7 +12,7 @@ from mesosctl.model.report import Action, Report
 from mesosctl.support.text import host_list
 
 
-def lines(dry_runs: Sequence[Report]) -> Iterator[str]:
+def describe_restarts(dry_runs: Sequence[Report]) -> Iterator[str]:
     """Yield a line for each service that will restart, and for each note from the hosts, such as a postponed
     restart.
     """
@@ -27,10 +27,10 @@ def lines(dry_runs: Sequence[Report]) -> Iterator[str]:
                 hosts_by_note[note].append(host)
 
     for service, hosts in hosts_by_service.items():
-        yield f"{service} will restart on {_listed(hosts)}"
+        yield f"{service} will restart on {_format_hosts(hosts)}"
     for note, hosts in hosts_by_note.items():
-        yield f"{_listed(hosts)}: {note}"
+        yield f"{_format_hosts(hosts)}: {note}"
 
 
-def _listed(hosts: Sequence[str]) -> str:
+def _format_hosts(hosts: Sequence[str]) -> str:
     return host_list(dict.fromkeys(hosts), 60)

@@ -17,7 +17,7 @@ pause_option = click.option(
 )
 
 
-def paused_lines(cluster: Cluster, command: str) -> list[str]:
+def format_pause_message(cluster: Cluster, command: str) -> list[str]:
     """Return the lines that explain the pause. `command` is the mesosctl command that continues the rotation."""
     return [
         "",

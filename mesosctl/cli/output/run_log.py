@@ -17,9 +17,9 @@ from dataclasses import replace
 
 import click
 
-from mesosctl.cli.output.changes import CHANGES, COLOURS, heading
-from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
-from mesosctl.cli.screen import echo, fitted
+from mesosctl.cli.output.changes import CHANGES, COLOURS, format_stage_heading
+from mesosctl.cli.output.phrases import describe_change, format_on_hosts, get_added_kind
+from mesosctl.cli.screen import echo, wrap_message
 from mesosctl.engine.run import FACTS_STAGE
 from mesosctl.model.report import HostFailure, Result, Status
 from mesosctl.operations import record
@@ -34,7 +34,7 @@ COUNTED_FROM = 3
 """From this number on, new files in one directory are counted instead of listed."""
 
 
-def titles_of(stages: Iterable[Stage]) -> dict[str, str]:
+def collect_stage_titles(stages: Iterable[Stage]) -> dict[str, str]:
     """Return the titles of a run's stages in their order, with the stages that any run may add."""
     return {stage.name: stage.title for stage in (record.STAGE, PARTS, *stages, IMAGES)}
 
@@ -46,7 +46,7 @@ class StageLog:
     """
 
     def __init__(self, hosts: Sequence[str], stages: Sequence[Stage] = ()) -> None:
-        self._titles = TITLES | titles_of(stages)
+        self._titles = TITLES | collect_stage_titles(stages)
         self._hosts = hosts
         self._stage = ""
         self._has_heading = False
@@ -66,7 +66,7 @@ class StageLog:
     def host_started(self, host: str, stage: str) -> None: ...
 
     def resource_started(self, host: str, stage: str, resource: str) -> None:
-        self._step_ended(host)
+        self._end_step(host)
         self._steps[host] = resource
         if resource not in self._timers:
             timer = self._timers[resource] = threading.Timer(SLOW_STEP, self._report_slow, [resource])
@@ -75,25 +75,25 @@ class StageLog:
 
     def result(self, host: str, stage: str, result: Result) -> None:
         self.stage_started(stage, [host])
-        self._step_ended(host)
+        self._end_step(host)
         if result.status in CHANGES:
             self._changes.setdefault(replace(result, diff=""), set()).add(host)
 
     def host_finished(self, host: str, stage: str, failure: HostFailure | None) -> None:
-        self._step_ended(host)
+        self._end_step(host)
         if failure:
             self.stage_started(stage, [host])
-            self._print(_failure(host, stage, failure))
+            self._print(_format_failure(host, stage, failure))
 
     def close(self) -> None:
         """Finish the current stage: cancel its timers, and print its changes."""
         for host in list(self._steps):
-            self._step_ended(host)
+            self._end_step(host)
         changes, self._changes = self._changes, {}
-        for line in _folded(changes, self._on):
+        for line in _format_changes(changes, self._format_hosts):
             self._print(line)
 
-    def _step_ended(self, host: str) -> None:
+    def _end_step(self, host: str) -> None:
         """Note that a host has finished its step, and cancel the step's timer if no other host is still in it."""
         step = self._steps.pop(host, None)
         if step and step not in self._steps.values():
@@ -102,21 +102,21 @@ class StageLog:
     def _report_slow(self, step: str) -> None:
         """Print which hosts are still in a step. This runs in the timer's thread."""
         if hosts := {host for host, current in self._steps.copy().items() if current == step}:
-            self._print(f"in progress {self._on(hosts)}: {step} …")
+            self._print(f"in progress {self._format_hosts(hosts)}: {step} …")
 
-    def _on(self, hosts: set[str]) -> str:
-        return on_hosts([host for host in self._hosts if host in hosts], len(self._hosts))
+    def _format_hosts(self, hosts: set[str]) -> str:
+        return format_on_hosts([host for host in self._hosts if host in hosts], len(self._hosts))
 
     def _print(self, line: str) -> None:
         """Print a line, preceded by the stage's heading if it is the stage's first."""
         with self._printing:
             if not self._has_heading:
                 self._has_heading = True
-                log_line(heading(self._stage, self._titles))
-            log_line(fitted(f"  {line}"))
+                log_line(format_stage_heading(self._stage, self._titles))
+            log_line(wrap_message(f"  {line}"))
 
 
-def _folded(changes: Mapping[Result, set[str]], format_hosts: Callable[[set[str]], str]) -> Iterator[str]:
+def _format_changes(changes: Mapping[Result, set[str]], format_hosts: Callable[[set[str]], str]) -> Iterator[str]:
     """Yield a line for each change, with its hosts. Many new files in one directory share a line.
 
     `changes` has the hosts of each change, and `format_hosts` turns those into a phrase such as `on h1`.
@@ -124,7 +124,7 @@ def _folded(changes: Mapping[Result, set[str]], format_hosts: Callable[[set[str]
     # New files are grouped by their directory and hosts. Every other change is a group of its own.
     groups: dict[tuple[str | Result, frozenset[str]], list[Result]] = {}
     for result, hosts in changes.items():
-        is_new_file = added_kind(result) == "file" and result.status is Status.CHANGED
+        is_new_file = get_added_kind(result) == "file" and result.status is Status.CHANGED
         directory = posixpath.dirname(result.effects[0].target) if is_new_file else ""
         groups.setdefault((directory or result, frozenset(hosts)), []).append(result)
 
@@ -133,7 +133,7 @@ def _folded(changes: Mapping[Result, set[str]], format_hosts: Callable[[set[str]
         if len(results) >= COUNTED_FROM:
             yield f"created {len(results)} files in {common_directory} {place}"
         else:
-            yield from (f"{phrase(result)} {place}" for result in results)
+            yield from (f"{describe_change(result)} {place}" for result in results)
 
 
 class VerboseLog:
@@ -160,24 +160,24 @@ class VerboseLog:
         counts = self._counts.setdefault(host, {})
         counts[result.status] = counts.get(result.status, 0) + 1
         message = f": {result.message}" if result.message else ""
-        log_line(f"{host}: {_paint(result.status)} {result.resource}{message}")
+        log_line(f"{host}: {_colour_status(result.status)} {result.resource}{message}")
 
     def host_finished(self, host: str, stage: str, failure: HostFailure | None) -> None:
         if failure:
-            log_line(_failure(host, stage, failure))
+            log_line(_format_failure(host, stage, failure))
             return
         seconds = time.monotonic() - self._begun.get(host, time.monotonic())
         counts = ", ".join(f"{count} {status}" for status, count in self._counts.get(host, {}).items())
         log_line(f"{host}: {stage} done{f': {counts}' if counts else ''} ({seconds:.1f} s)")
 
 
-def _failure(host: str, stage: str, failure: HostFailure) -> str:
+def _format_failure(host: str, stage: str, failure: HostFailure) -> str:
     if failure.cause == "interrupted":
         return f"{host}: interrupted in the stage {stage}"
-    return f"{host}: {_paint(Status.FAILED)} in the stage {stage}: {failure.message} [{failure.cause}]"
+    return f"{host}: {_colour_status(Status.FAILED)} in the stage {stage}: {failure.message} [{failure.cause}]"
 
 
-def _paint(status: Status) -> str:
+def _colour_status(status: Status) -> str:
     return click.style(str(status), fg=COLOURS[status])
 
 

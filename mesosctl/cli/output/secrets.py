@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Never
 
-from mesosctl.cli.common import table
+from mesosctl.cli.common import print_table
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import MarathonView
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -38,9 +38,9 @@ class _SecretView(MarathonView[P, Never, R]):
         if secret.outdated:
             echo("Running tasks will keep the old value until you restart them:")
         for id in secret.outdated:
-            echo(f"  {self._connection.command(f'restart {id}')}", escape=True)
+            echo(f"  {self._connection.format_command(f'restart {id}')}", escape=True)
 
-    def _fields(self, secret: SecretStatus | None) -> dict[str, object]:
+    def _build_common_fields(self, secret: SecretStatus | None) -> dict[str, object]:
         return {"cluster": self._connection.name, "name": self._name, "used_by": list(secret.used_by) if secret else []}
 
 
@@ -55,9 +55,15 @@ class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
 
     def document(self, plan: SetSecretPlan | None, outcome: StoredSecret | None) -> Fields:
         if outcome:
-            return self._fields(outcome.secret) | {"change": outcome.change, "outdated": list(outcome.secret.outdated)}
+            return self._build_common_fields(outcome.secret) | {
+                "change": outcome.change,
+                "outdated": list(outcome.secret.outdated),
+            }
         if plan:
-            return self._fields(plan.replaced) | {"change": "update" if plan.replaced else "create", "outdated": []}
+            return self._build_common_fields(plan.replaced) | {
+                "change": "update" if plan.replaced else "create",
+                "outdated": [],
+            }
         return {}
 
 
@@ -65,7 +71,7 @@ class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
     def show_plan(self, plan: SecretRollbackPlan, *, dry_run: bool) -> None:
         if dry_run:
             echo(
-                f"{self._name} would return to the value that was set at {_minute(plan.target.changed_at)} UTC",
+                f"{self._name} would return to the value that was set at {_format_to_minute(plan.target.changed_at)} UTC",
                 escape=True,
             )
 
@@ -76,13 +82,13 @@ class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
     def document(self, plan: SecretRollbackPlan | None, outcome: SecretStatus | None) -> Fields:
         if not plan:
             return {}
-        return self._fields(plan.secret) | {"outdated": list(outcome.outdated) if outcome else []}
+        return self._build_common_fields(plan.secret) | {"outdated": list(outcome.outdated) if outcome else []}
 
 
 class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
     def show_plan(self, plan: SecretRemovalPlan, *, dry_run: bool) -> None:
         if plan.secret.used_by:
-            users = ", ".join(map(plan.secret.user, plan.secret.used_by))
+            users = ", ".join(map(plan.secret.describe_user, plan.secret.used_by))
             echo(f"No new tasks of {users} will start until the secret is set again.", escape=True)
         if dry_run:
             echo(f"{self._name} would be removed", escape=True)
@@ -91,20 +97,20 @@ class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
         echo(f"Removed the secret {self._name}.", escape=True)
 
     def document(self, plan: SecretRemovalPlan | None, outcome: SecretStatus | None) -> Fields:
-        return self._fields(plan.secret) if plan else {}
+        return self._build_common_fields(plan.secret) if plan else {}
 
 
 def show_secrets(secrets: Sequence[SecretStatus], cluster: str) -> None:
     """Print the table of `secret list`, and then any problems that Marathon reports with the secrets."""
     if secrets:
-        table([("NAME", "CHANGED (UTC)", "BY", "USED BY"), *map(_row, secrets)], fold=3)
+        print_table([("NAME", "CHANGED (UTC)", "BY", "USED BY"), *map(_build_row, secrets)], fold=3)
     else:
         echo(f"{cluster} has no secrets for this login. Add one: mesosctl secret set GROUP/NAME", escape=True)
     for problem in dict.fromkeys(secret.problem for secret in secrets if secret.problem):
         echo(f"error: {problem}", escape=True, err=True)
 
 
-def secret_document(secret: SecretStatus) -> dict[str, object]:
+def build_secret_document(secret: SecretStatus) -> dict[str, object]:
     return {
         "name": secret.name,
         "changed": secret.changed_at,
@@ -115,11 +121,11 @@ def secret_document(secret: SecretStatus) -> dict[str, object]:
     }
 
 
-def _row(secret: SecretStatus) -> tuple[str, ...]:
-    users = (f"{id} (old value)" if id in secret.outdated else secret.user(id) for id in secret.used_by)
-    changed = _minute(secret.changed_at) + (" (rolled back)" if secret.rolled_back else "")
+def _build_row(secret: SecretStatus) -> tuple[str, ...]:
+    users = (f"{id} (old value)" if id in secret.outdated else secret.describe_user(id) for id in secret.used_by)
+    changed = _format_to_minute(secret.changed_at) + (" (rolled back)" if secret.rolled_back else "")
     return secret.name, changed, secret.changed_by or "-", ", ".join(users)
 
 
-def _minute(time: str) -> str:
+def _format_to_minute(time: str) -> str:
     return f"{datetime.fromisoformat(time):%Y-%m-%d %H:%M}"

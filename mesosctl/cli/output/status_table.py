@@ -14,18 +14,18 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.output import versions
-from mesosctl.cli.output.health_lines import app_lines, certificate_lines
-from mesosctl.cli.screen import echo, wrapped
+from mesosctl.cli.output.health_lines import format_expiry_notices, format_troubled_apps
+from mesosctl.cli.screen import echo, wrap_text
 from mesosctl.inspection import control_machine, work_causes
-from mesosctl.inspection.pages import ForwardedPage, forwarded_pages
+from mesosctl.inspection.pages import ForwardedPage, plan_tunnels
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory import find
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
-from mesosctl.problems import Problem, merged
-from mesosctl.support.text import duration, host_list, plural
-from mesosctl.tasks.components import COMPONENTS, open_ports
+from mesosctl.problems import Problem, merge_problems
+from mesosctl.support.text import format_duration, host_list, plural
+from mesosctl.tasks.components import COMPONENTS, find_open_ports
 from mesosctl.tasks.status import Description, HostStatus, ServiceState
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 
@@ -39,24 +39,28 @@ COMMAND = "    mesosctl "
 """The prefix of a line with a command for the user to copy. Such a line is never wrapped."""
 
 
-def show(cluster: Cluster, status: ClusterStatus) -> None:
+def show_status(cluster: Cluster, status: ClusterStatus) -> None:
     """Print the status of the cluster. If the inventory is so outdated that the status is meaningless, say only
     that.
     """
-    if control_machine.misleads(status.out_of_date):
-        lines = [*_out_of_date(status), f"status {cluster.name}: unknown"]
+    if control_machine.makes_status_misleading(status.out_of_date):
+        lines = [*_format_out_of_date(status), f"status {cluster.name}: unknown"]
     else:
-        lines = [*_table(status.hosts), *_failures(status.hosts), *_verdict(cluster, status)]
+        lines = [
+            *_format_service_table(status.hosts),
+            *_format_host_problems(status.hosts),
+            *_format_summary(cluster, status),
+        ]
     for line in lines:
-        echo(line if line.startswith(COMMAND) else wrapped(line))
+        echo(line if line.startswith(COMMAND) else wrap_text(line))
 
 
-def unprotected_ports(cluster: Cluster) -> list[int]:
+def list_unprotected_ports(cluster: Cluster) -> list[int]:
     """Return the ports through which the cluster can be changed without a password."""
-    return [port.number for ports in open_ports(cluster).values() for port in ports]
+    return [port.number for ports in find_open_ports(cluster).values() for port in ports]
 
 
-def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
+def _format_service_table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
     """Yield the lines of the table, which has a row for each service on each host.
 
     A host that could not be queried, or that has no services, gets a row that says so.
@@ -70,9 +74,9 @@ def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
         for service in host.services:
             state = click.style(f"{service.state:<11}", fg="green" if service.state == "active" else "red")
             enabled = click.style(f"{'yes' if service.enabled else 'no':<9}", fg=None if service.enabled else "red")
-            since = "-" if service.seconds is None else duration(service.seconds)
+            since = "-" if service.seconds is None else format_duration(service.seconds)
             line = f"{host.host:<{name_width}}{service.name:<{service_width}}{state}{enabled}{since:<14}"
-            yield f"{line}{_mode(host, service.name)}{_restarts(service)}".rstrip()
+            yield f"{line}{_format_mode(host, service.name)}{_format_restarts(service)}".rstrip()
 
         if host.failure:
             state = click.style("down", fg="red") if host.failure.cause in DOWN else click.style("unknown", fg="yellow")
@@ -81,11 +85,11 @@ def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
             yield f"{host.host:<{name_width}}{'-':<{service_width}}up"
 
 
-def _restarts(service: ServiceState) -> str:
+def _format_restarts(service: ServiceState) -> str:
     return f"  {plural(service.restarts, 'restart')} by systemd" if service.restarts else ""
 
 
-def _mode(host: HostStatus, service: str) -> str:
+def _format_mode(host: HostStatus, service: str) -> str:
     """Return the last columns of a service's row: its mode, such as `leader`, and for ZooKeeper the number of
     clients.
     """
@@ -100,7 +104,7 @@ def _mode(host: HostStatus, service: str) -> str:
     return (state if state.works else click.style(state, fg="red")) + " " * (12 - len(state)) + clients
 
 
-def _failures(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
+def _format_host_problems(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
     """Yield a paragraph for each failure or problem of the hosts. Hosts with the same problem share one."""
     problems: list[Problem] = []
     for host in hosts:
@@ -108,7 +112,7 @@ def _failures(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
             problems.append(Problem(failure.cause, (host.host,), failure.message, failure.fix))
         problems += host.problems
 
-    for problem in merged(problems):
+    for problem in merge_problems(problems):
         head = click.style(f"{host_list(problem.hosts, 60)}: {problem.id}: ", fg="red")
         yield ""
         yield head + problem.text.replace("\n", "\n  ")
@@ -116,7 +120,7 @@ def _failures(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
             yield f"  → {problem.fix}"
 
 
-def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
+def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     """Yield the summary below the table.
 
     It has the health of each component, problems of the whole cluster, troubled apps, expiring certificates, versions,
@@ -132,26 +136,26 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
             # If all of a component's hosts may be up but could not be queried, do not call it unhealthy.
             if members and members <= unknown_hosts:
                 description = Description("unknown", level="warning")
-            yield f"{component.probe.title}: {_description(description, failed_hosts)}"
+            yield f"{component.probe.title}: {_format_health(description, failed_hosts)}"
 
-    for problem in (*status.disasters, *status.unlisted, *work_causes.of_standstills(status)):
+    for problem in (*status.disasters, *status.unlisted, *work_causes.find_held_apps_and_jobs(status)):
         first_line, *more_lines = problem.text.split("\n")
         yield f"{click.style(problem.title, fg='red', bold=True)}: {first_line}"
         yield from (f"  {line}" for line in more_lines)
         yield f"  → {problem.fix}"
 
-    yield from app_lines(status)
-    yield from certificate_lines(cluster, status)
-    yield from versions.present(cluster, status.hosts)
-    yield from versions.unfinalized(status.hosts)
+    yield from format_troubled_apps(status)
+    yield from format_expiry_notices(cluster, status)
+    yield from versions.format_current_versions(cluster, status.hosts)
+    yield from versions.format_open_upgrade(status.hosts)
 
     overall = (
         click.style("green", fg="green", bold=True) if status.green else click.style("not green", fg="red", bold=True)
     )
-    if ports := unprotected_ports(cluster):
+    if ports := list_unprotected_ports(cluster):
         yield f"Ports that need no password: {', '.join(map(str, ports))}; see mesosctl check"
-    yield from _tunnel_lines(cluster, forwarded_pages(cluster, status))
-    yield from _out_of_date(status) if status.out_of_date else login_lines(cluster)
+    yield from _format_tunnel_commands(cluster, plan_tunnels(cluster, status))
+    yield from _format_out_of_date(status) if status.out_of_date else format_login_hints(cluster)
 
     if not status.green:
         yield "Run mesosctl doctor to see the causes and how to fix them"
@@ -160,14 +164,14 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     yield f"status {cluster.name}: {overall}{scope}"
 
 
-def _out_of_date(status: ClusterStatus) -> Iterator[str]:
+def _format_out_of_date(status: ClusterStatus) -> Iterator[str]:
     """Yield the warning that the inventory or the secrets on this machine are out of date, if they are."""
     if refusal := status.out_of_date:
         yield click.style(refusal.text[0].upper() + refusal.text[1:], fg="yellow", bold=True)
         yield f"  → {refusal.fix}"
 
 
-def _tunnel_lines(cluster: Cluster, pages: Sequence[ForwardedPage]) -> Iterator[str]:
+def _format_tunnel_commands(cluster: Cluster, pages: Sequence[ForwardedPage]) -> Iterator[str]:
     """Yield the `mesosctl ssh` commands that forward the web UIs which this machine cannot reach directly.
 
     There is one command for each host through which the connections go.
@@ -183,7 +187,7 @@ def _tunnel_lines(cluster: Cluster, pages: Sequence[ForwardedPage]) -> Iterator[
         yield COMMAND + shlex.join(["ssh", *inventory, via, "-N", *forwardings])
 
 
-def login_lines(cluster: Cluster) -> Iterator[str]:
+def format_login_hints(cluster: Cluster) -> Iterator[str]:
     """Yield the lines that tell people how to log in to the web UIs of a secured cluster."""
     state = ClusterState(cluster.state_dir)
     if cluster.secure and state.password.exists():
@@ -191,7 +195,7 @@ def login_lines(cluster: Cluster) -> Iterator[str]:
         yield f"Browsers trust the pages once you import {state.authorities}"
 
 
-def _description(description: Description, failed_hosts: frozenset[str]) -> str:
+def _format_health(description: Description, failed_hosts: frozenset[str]) -> str:
     """Return the text of a component's line in the summary. `failed_hosts` are those that could not be queried."""
     silent = [name for name in description.missing if name in failed_hosts]
     absent = [name for name in description.missing if name not in failed_hosts]

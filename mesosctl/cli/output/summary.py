@@ -28,7 +28,7 @@ from mesosctl.cli.screen import echo, render, screen
 from mesosctl.errors import ExitCode
 from mesosctl.model.report import HostFailure, HostReport, Report, Status
 from mesosctl.operations.runner import CONTINUE
-from mesosctl.support.text import duration, host_list, plural
+from mesosctl.support.text import format_duration, host_list, plural
 
 UNLIMITED = 100_000
 """The height that is assumed if the output is not a terminal."""
@@ -36,31 +36,31 @@ MESSAGE_LINES = 6
 """How many of the last lines of a failure's message are shown after its first line."""
 
 
-def show(report: Report, options: RunOptions, *, with_text: bool = True) -> None:
+def show_summary(report: Report, options: RunOptions, *, with_text: bool = True) -> None:
     """Print the summary of a run, or its document if --output asks for one. Without `with_text`, print only the
     latter.
     """
     # If the pipe has been closed, the exit code must still report the result.
     with suppress(BrokenPipeError):
-        render(report, options.output, text=show_text if with_text else lambda report: None, document=document)
+        render(report, options.output, text=show_text if with_text else lambda report: None, document=build_document)
 
 
 def show_text(report: Report) -> None:
     """Print the summary as text, shortened to the terminal's height."""
     size = shutil.get_terminal_size((100, 40))
     height = size.lines if screen.stream.isatty() else UNLIMITED
-    echo("\n".join(lines(report, size.columns, height)), wrap=True)
+    echo("\n".join(format_summary(report, size.columns, height)), wrap=True)
 
 
 def show_remarks(report: Report) -> None:
     """Print the failed hosts and the notes of a dry run, which its list of changes does not show."""
     width = shutil.get_terminal_size((100, 40)).columns
-    failures = ["", _headline(report), *_kinds_of_failures(report, width)] if report.failures else []
-    for line in [*failures, *_notes(report, width)]:
+    failures = ["", _format_headline(report), *_format_failures_briefly(report, width)] if report.failures else []
+    for line in [*failures, *_format_notes(report, width)]:
         echo(line, wrap=True)
 
 
-def exit_code(report: Report) -> ExitCode:
+def choose_exit_code(report: Report) -> ExitCode:
     if report.interrupted:
         return ExitCode.INTERRUPTED
     if report.failed:
@@ -68,7 +68,7 @@ def exit_code(report: Report) -> ExitCode:
     return ExitCode.CHANGES_PENDING if report.count(Status.PENDING) else ExitCode.OK
 
 
-def document(report: Report) -> dict[str, Any]:
+def build_document(report: Report) -> dict[str, Any]:
     """Return the report as plain data, in the form that this module's docstring describes."""
     return {
         "run": report.run_id,
@@ -77,16 +77,16 @@ def document(report: Report) -> dict[str, Any]:
         "seconds": round(report.seconds, 3),
         "interrupted": report.interrupted,
         "counts": {str(status): report.count(status) for status in Status},
-        "hosts": {name: _host_document(host) for name, host in report.hosts.items()},
+        "hosts": {name: _build_host_document(host) for name, host in report.hosts.items()},
     }
 
 
-def failures_document(report: Report) -> dict[str, dict[str, str]]:
+def build_failures_document(report: Report) -> dict[str, dict[str, str]]:
     """Return each host's failure by host name, for the field `failures` in a command's JSON output."""
     return {name: asdict(failure) for name, failure in report.failures.items()}
 
 
-def _host_document(host: HostReport) -> dict[str, Any]:
+def _build_host_document(host: HostReport) -> dict[str, Any]:
     failure = host.failure
     return {
         "failure": failure and {"cause": failure.cause, "message": failure.message, "fix": failure.fix},
@@ -110,25 +110,25 @@ def _host_document(host: HostReport) -> dict[str, Any]:
     }
 
 
-def lines(report: Report, width: int, height: int) -> list[str]:
+def format_summary(report: Report, width: int, height: int) -> list[str]:
     """Return the summary as at most `height` - 1 lines.
 
     If the full text is too long, the failures are reduced to one line for each cause, and the rest is cut off.
     """
-    head = ["", _headline(report)]
+    head = ["", _format_headline(report)]
     room = height - 1 - len(head)
-    counts, notes = _counts(report, width), _notes(report, width)
-    stopped = _stopped(report, width)
+    counts, notes = _format_counts(report, width), _format_notes(report, width)
+    stopped = _format_interruption(report, width)
 
-    body = [*counts, *_failures(report, width), *stopped, *notes]
+    body = [*counts, *_format_failures(report, width), *stopped, *notes]
     if len(body) > room:
-        body = _cut([*_kinds_of_failures(report, width), *stopped, *notes, *counts], room)
+        body = _truncate_lines([*_format_failures_briefly(report, width), *stopped, *notes, *counts], room)
     return [*head, *body]
 
 
-def _headline(report: Report) -> str:
+def _format_headline(report: Report) -> str:
     """Return the first line, such as `bootstrap prod: 12 changes on 5 hosts in 8.3 s`."""
-    failed = len(_failed(report))
+    failed = len(_list_failed_hosts(report))
     changes, pending = report.count(Status.CHANGED), report.count(Status.PENDING)
 
     parts = []
@@ -144,10 +144,12 @@ def _headline(report: Report) -> str:
         parts.append(click.style("nothing to change", fg="green", bold=True))
 
     where = "" if failed and not (changes or pending) else f" on {plural(len(report.hosts), 'host')}"
-    return f"{report.action} {report.cluster}: {', '.join(parts)}{where} in {duration(report.seconds, tenths=True)}"
+    return (
+        f"{report.action} {report.cluster}: {', '.join(parts)}{where} in {format_duration(report.seconds, tenths=True)}"
+    )
 
 
-def _counts(report: Report, width: int) -> list[str]:
+def _format_counts(report: Report, width: int) -> list[str]:
     """Return a table that counts each host's results by status. Hosts with the same counts share a row."""
     statuses = [status for status in Status if report.count(status)]
     groups: dict[tuple[int, ...], list[str]] = {}
@@ -166,10 +168,10 @@ def _counts(report: Report, width: int) -> list[str]:
     return table
 
 
-def _failures(report: Report, width: int) -> list[str]:
+def _format_failures(report: Report, width: int) -> list[str]:
     """Return a paragraph for each distinct failure, with its hosts, its message and its fix."""
     groups: dict[HostFailure, list[str]] = {}
-    for name, failure in _failed(report):
+    for name, failure in _list_failed_hosts(report):
         groups.setdefault(failure, []).append(name)
 
     text = []
@@ -177,18 +179,18 @@ def _failures(report: Report, width: int) -> list[str]:
         first, *rest = failure.message.splitlines() or [""]
         if len(rest) > MESSAGE_LINES:
             rest = ["…", *rest[-MESSAGE_LINES:]]
-        text += ["", _red(f"{host_list(hosts, width // 2)}: {failure.cause}: ") + first]
+        text += ["", _colour_red(f"{host_list(hosts, width // 2)}: {failure.cause}: ") + first]
         text += [f"    {line}" for line in rest]
         text += [f"  → {line}" for line in failure.fix.splitlines()]
     return text
 
 
-def _kinds_of_failures(report: Report, width: int) -> list[str]:
+def _format_failures_briefly(report: Report, width: int) -> list[str]:
     """Return a line for each cause of failure, with its hosts and the start of one host's message, followed by the
     fix.
     """
     groups: dict[tuple[str, str], list[tuple[str, HostFailure]]] = {}
-    for name, failure in _failed(report):
+    for name, failure in _list_failed_hosts(report):
         groups.setdefault((failure.cause, failure.fix), []).append((name, failure))
 
     text = [""] if groups else []
@@ -196,18 +198,18 @@ def _kinds_of_failures(report: Report, width: int) -> list[str]:
         hosts = host_list([name for name, _ in members], width // 2)
         _, first_failure = members[0]
         message, *_ = first_failure.message.splitlines() or [""]
-        text.append(_red(f"{hosts}: {cause}: ") + (message if len(members) == 1 else f"e.g. {message}"))
+        text.append(_colour_red(f"{hosts}: {cause}: ") + (message if len(members) == 1 else f"e.g. {message}"))
         text += [f"  → {line}" for line in fix.splitlines()]
     return text
 
 
-def _failed(report: Report) -> list[tuple[str, HostFailure]]:
+def _list_failed_hosts(report: Report) -> list[tuple[str, HostFailure]]:
     """Return the name and failure of each host that has failed, except those that Ctrl-C has stopped."""
     failures = ((name, host.failure) for name, host in report.hosts.items() if host.failure)
     return [(name, failure) for name, failure in failures if failure.cause != "interrupted"]
 
 
-def _stopped(report: Report, width: int) -> list[str]:
+def _format_interruption(report: Report, width: int) -> list[str]:
     """Return the lines that say where Ctrl-C has stopped each host and how to continue, or [] if it was not pressed.
 
     For each host, that is the first resource that was skipped, or else its last stage.
@@ -234,11 +236,11 @@ def _stopped(report: Report, width: int) -> list[str]:
     ]
 
 
-def _red(text: str) -> str:
+def _colour_red(text: str) -> str:
     return click.style(text, fg="red")
 
 
-def _notes(report: Report, width: int) -> list[str]:
+def _format_notes(report: Report, width: int) -> list[str]:
     """Return the section `Notes:`, with each distinct note and its hosts, or [] if there are none."""
     groups: dict[str, list[str]] = {}
     for name, host in report.hosts.items():
@@ -248,7 +250,7 @@ def _notes(report: Report, width: int) -> list[str]:
     return ["", "Notes:", *rows] if rows else []
 
 
-def _cut(text: list[str], room: int) -> list[str]:
+def _truncate_lines(text: list[str], room: int) -> list[str]:
     """Shorten the text to at most `room` lines. If any are dropped, the last line says how many."""
     if len(text) <= room:
         return text

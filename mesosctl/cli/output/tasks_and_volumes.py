@@ -17,14 +17,14 @@ import click
 
 from mesosctl.operations.storage.fill_cost import EndangeredEntry
 from mesosctl.shared.disk_space import TOO_FULL
-from mesosctl.support.text import duration, host_list, plural, printable
+from mesosctl.support.text import format_duration, host_list, plural, printable
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import DeletedEntry, Holdings, StoredVolume
     from mesosctl.clients.volumes import Task
 
 
-def task_lines(tasks: Iterable[Task]) -> Iterator[str]:
+def format_killed_tasks(tasks: Iterable[Task]) -> Iterator[str]:
     """Yield a line for each app, pod or other framework whose tasks will be killed, with their number and hosts."""
     hosts = defaultdict(list)
     for task in tasks:
@@ -34,36 +34,36 @@ def task_lines(tasks: Iterable[Task]) -> Iterator[str]:
         yield printable(f"  {owner}: {plural(len(names), 'task')} on {where} will be killed")
 
 
-def deletion_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
+def format_deleted_volumes(holdings: Sequence[Holdings]) -> Iterator[str]:
     """Yield what will happen to each live or trashed volume when the agents' work directories are emptied."""
     for agent in holdings:
         for volume in (*agent.volumes, *agent.trash):
             is_deleted = PurePosixPath(volume.path).is_relative_to(agent.work_dir)
-            yield volume_line(volume, deleted() if is_deleted else "will stay on its disk")
-    yield from silence_lines(holdings, "the list is based only on its work_dir")
+            yield format_volume_fate(volume, describe_deletion() if is_deleted else "will stay on its disk")
+    yield from format_silent_agents(holdings, "the list is based only on its work_dir")
 
 
-def release_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
+def format_released_volumes(holdings: Sequence[Holdings]) -> Iterator[str]:
     """Yield what will happen to each live volume when its app is destroyed."""
     for agent in holdings:
         for volume in agent.volumes:
-            yield volume_line(volume, _fate_of_released(volume, agent.retention))
-    yield from silence_lines(holdings, "tasks and volumes there are not listed")
+            yield format_volume_fate(volume, _describe_released_fate(volume, agent.retention))
+    yield from format_silent_agents(holdings, "tasks and volumes there are not listed")
 
 
-def _fate_of_released(volume: StoredVolume, retention: float) -> str:
+def _describe_released_fate(volume: StoredVolume, retention: float) -> str:
     """Return the fate of a destroyed app's volume, on an agent whose trash keeps data for `retention` seconds."""
     if volume.empty:
         return "is empty, and will be deleted"
     if not retention:
-        return deleted()
+        return describe_deletion()
 
     is_whole_disk = volume.path == volume.disk
     limit = ", or until its disk gets a new volume" if is_whole_disk else ""
-    return to_trash(volume, f" for {duration(retention)}{limit}")
+    return describe_trash_fate(volume, f" for {format_duration(retention)}{limit}")
 
 
-def to_trash(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | None = 0) -> str:
+def describe_trash_fate(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | None = 0) -> str:
     """Return a phrase that says whether a volume's data will go to the trash, or its disk is too full for that.
 
     `incoming_bytes` is the size of new data that will replace the old on the same disk, or None if that is unknown.
@@ -71,22 +71,24 @@ def to_trash(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | 
     if volume.trash_keeps(incoming_bytes):
         return f"will go to the trash{how_long}{volume.trash_caveat(incoming_bytes or 0)}"
     if incoming_bytes is None and volume.room_until_deletion:
-        return f"will go to the trash, unless the new data take more than {byte_size(volume.room_until_deletion)}"
+        return (
+            f"will go to the trash, unless the new data take more than {format_byte_size(volume.room_until_deletion)}"
+        )
     return click.style(TOO_FULL, fg="red")
 
 
-def endangered_line(endangered: EndangeredEntry) -> str:
+def format_endangered_entry(endangered: EndangeredEntry) -> str:
     """Return the warning that an entry in the trash may be deleted to make room for new data."""
     condition = ", if a new volume is created on its disk" if endangered.depends_on_placement else ""
     fate = f"may be deleted to make room for the new data{condition}"
-    return click.style(f"{described(endangered.entry)} {fate}; {endangered.way_out}", fg="red")
+    return click.style(f"{describe_volume(endangered.entry)} {fate}; {endangered.way_out}", fg="red")
 
 
-def endangered_document(endangered: Sequence[EndangeredEntry]) -> dict[str, object]:
-    return {"endangered_trash": [volume_document(item.entry) for item in endangered]}
+def build_endangered_document(endangered: Sequence[EndangeredEntry]) -> dict[str, object]:
+    return {"endangered_trash": [build_volume_document(item.entry) for item in endangered]}
 
 
-def silence_lines(holdings: Sequence[Holdings], consequence: str) -> Iterator[str]:
+def format_silent_agents(holdings: Sequence[Holdings], consequence: str) -> Iterator[str]:
     """Yield one line that lists the agents which gave no report, if any. `consequence` says what that means for the
     plan.
     """
@@ -96,29 +98,29 @@ def silence_lines(holdings: Sequence[Holdings], consequence: str) -> Iterator[st
         yield f"  {hosts}: no report from the agent ({silent[0].error.what}); {consequence}"
 
 
-def volume_line(volume: StoredVolume, fate: str) -> str:
+def format_volume_fate(volume: StoredVolume, fate: str) -> str:
     """Return two lines: the volume with its fate, and its path."""
-    return f"  {described(volume)} {fate}\n    {printable(volume.path)}"
+    return f"  {describe_volume(volume)} {fate}\n    {printable(volume.path)}"
 
 
-def deleted() -> str:
+def describe_deletion() -> str:
     return f"will be {click.style('deleted', fg='red')}"
 
 
-def described(volume: StoredVolume) -> str:
+def describe_volume(volume: StoredVolume) -> str:
     """Return a description such as `/db: volume data on h1 (12 kB)`."""
     kind = f"trashed volume {volume.entry}" if volume.entry else f"volume {volume.container_path}".rstrip()
-    size = "" if volume.used_bytes is None else f" ({used(volume)})"
+    size = "" if volume.used_bytes is None else f" ({format_used_size(volume)})"
     owner = volume.app or volume.id
     text = f"{kind} on {volume.host}{size}"
     return printable(f"{owner}: {text}" if owner else text)
 
 
-def used(volume: StoredVolume) -> str:
-    return "?" if volume.used_bytes is None else byte_size(volume.used_bytes)
+def format_used_size(volume: StoredVolume) -> str:
+    return "?" if volume.used_bytes is None else format_byte_size(volume.used_bytes)
 
 
-def byte_size(count: int) -> str:
+def format_byte_size(count: int) -> str:
     """Format a number of bytes in the units of Mesos, which are powers of 1024. Sizes in kB are rounded up."""
     for unit, size in (("TB", 2**40), ("GB", 2**30), ("MB", 2**20)):
         if count >= size:
@@ -126,7 +128,7 @@ def byte_size(count: int) -> str:
     return f"{-(-count // 1024)} kB"
 
 
-def volume_document(volume: StoredVolume) -> dict[str, object]:
+def build_volume_document(volume: StoredVolume) -> dict[str, object]:
     return {
         "host": volume.host,
         "app": volume.app or None,
@@ -138,30 +140,30 @@ def volume_document(volume: StoredVolume) -> dict[str, object]:
         "reserved_bytes": round(volume.megabytes * 2**20) or None,
         "used_bytes": volume.used_bytes,
         "over_size": volume.is_over_size,
-        "since": _moment(volume.since),
-        "expires": _moment(volume.expires),
+        "since": _format_timestamp(volume.since),
+        "expires": _format_timestamp(volume.expires),
         "claim": volume.claim or None,
         "used_by": list(volume.used_by),
     }
 
 
-def holdings_document(holdings: Sequence[Holdings]) -> dict[str, object]:
+def build_holdings_document(holdings: Sequence[Holdings]) -> dict[str, object]:
     """Return the fields `volumes` and `silent_agents` for a command's JSON output."""
     return {
-        "volumes": [volume_document(volume) for agent in holdings for volume in (*agent.volumes, *agent.trash)],
+        "volumes": [build_volume_document(volume) for agent in holdings for volume in (*agent.volumes, *agent.trash)],
         "silent_agents": [{"host": agent.host, "error": agent.error.what} for agent in holdings if agent.error],
     }
 
 
-def deleted_entry_document(entry: DeletedEntry) -> dict[str, object]:
+def build_deleted_entry_document(entry: DeletedEntry) -> dict[str, object]:
     return {
         "host": entry.host,
         "app": entry.app or None,
         "id": entry.id,
         "entry": entry.entry,
-        "deleted": _moment(entry.deleted),
+        "deleted": _format_timestamp(entry.deleted),
     }
 
 
-def _moment(seconds: float | None) -> str | None:
+def _format_timestamp(seconds: float | None) -> str | None:
     return None if seconds is None else datetime.fromtimestamp(seconds, UTC).isoformat(timespec="seconds")

@@ -7,19 +7,19 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from mesosctl.support.text import duration
+from mesosctl.support.text import format_duration
 from mesosctl.transport import server_time
 
 
-def age_of(moment: str) -> str:
+def format_age(moment: str) -> str:
     """Return the age of an ISO timestamp, such as `5 min`, or "" if the text is not a timestamp."""
     try:
-        return duration(server_time.now() - datetime.fromisoformat(moment).timestamp())
+        return format_duration(server_time.now() - datetime.fromisoformat(moment).timestamp())
     except (ValueError, TypeError):
         return ""
 
 
-def ago(moment: str) -> str:
+def format_ago(moment: str) -> str:
     """Return a suffix such as ` (5 min ago)` for an ISO timestamp, or "" if the text is not a timestamp."""
-    elapsed = age_of(moment)
+    elapsed = format_age(moment)
     return f" ({elapsed} ago)" if elapsed else ""

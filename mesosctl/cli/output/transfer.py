@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
-from mesosctl.cli.output.tasks_and_volumes import byte_size
+from mesosctl.cli.output.tasks_and_volumes import format_byte_size
 from mesosctl.cli.screen import echo
 from mesosctl.support.text import printable
 
@@ -19,7 +19,7 @@ START_OVER = "\r\x1b[K"
 
 
 @contextmanager
-def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
+def show_transfer_progress(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
     """Provide a function that is called with the bytes transferred so far, and prints the progress to standard error.
 
     `expected` is the estimated total, if known. On a terminal, a single line is redrawn, and erased at the end. This
@@ -35,8 +35,10 @@ def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
             return
         last_shown_at = now
 
-        total = f" of about {byte_size(expected)}" if expected else ""
-        line = printable(f"  {title}: {byte_size(size)}{total}, {byte_size(round(size / (now - began)))}/s")
+        total = f" of about {format_byte_size(expected)}" if expected else ""
+        line = printable(
+            f"  {title}: {format_byte_size(size)}{total}, {format_byte_size(round(size / (now - began)))}/s"
+        )
         _write(START_OVER + line if is_terminal else f"{line}\n")
 
     try:
@@ -46,7 +48,7 @@ def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
             _write(START_OVER)
 
 
-def pause_length(copies_locally: bool) -> str:
+def describe_pause_length(copies_locally: bool) -> str:
     """Return the phrase with which a plan says how long an app's instance will be stopped while its volume is read.
 
     With `copies_locally`, the volume is first copied on its host, so that the instance can start again sooner. Whether

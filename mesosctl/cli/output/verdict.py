@@ -13,7 +13,7 @@ import click
 from msgspec.structs import asdict
 
 from mesosctl.cli.screen import echo
-from mesosctl.operations.apps.admission import finding_text
+from mesosctl.operations.apps.admission import describe_finding
 from mesosctl.shared.marathon_model.answers.verdict import Consequences, Finding, GainedAndLost, Verdict
 from mesosctl.support.text import plural
 
@@ -30,7 +30,7 @@ def show_consequences(verdict: Verdict, id: str, *, dry_run: bool) -> None:
     """Print the consequences for one app, pod or job, indented to follow the line that announces its change."""
     for consequences in verdict.consequences:
         if consequences.id == id:
-            for line, colour in _lines(consequences, "would" if dry_run else "will"):
+            for line, colour in _describe_consequences(consequences, "would" if dry_run else "will"):
                 echo(f"  {line}", escape=True, colour=colour)
 
 
@@ -38,22 +38,22 @@ def show_warnings(verdict: Verdict, accepted: Collection[str] = ()) -> None:
     """Print the verdict's warnings, and the probable mistakes whose codes the user has `accepted`."""
     accepted_mistakes = [mistake for mistake in verdict.mistakes if mistake.code in accepted]
     for finding in (*accepted_mistakes, *verdict.warnings):
-        text = ": ".join(filter(None, ("warning", finding.id, finding_text(finding))))
+        text = ": ".join(filter(None, ("warning", finding.id, describe_finding(finding))))
         echo(f"{text}; {finding.fix}" if finding.fix else text, escape=True, colour="yellow", err=True)
 
 
-def verdict_document(verdict: Verdict) -> dict[str, object]:
+def build_verdict_document(verdict: Verdict) -> dict[str, object]:
     """Return the fields `findings` and `consequences` for a command's JSON output."""
-    consequences = list(map(_consequences_document, verdict.consequences))
-    return {"findings": findings_document(verdict), "consequences": consequences}
+    consequences = list(map(_build_consequences_document, verdict.consequences))
+    return {"findings": build_findings_document(verdict), "consequences": consequences}
 
 
-def findings_document(verdict: Verdict) -> list[dict[str, object]]:
+def build_findings_document(verdict: Verdict) -> list[dict[str, object]]:
     kinds = {"refusal": verdict.refusals, "mistake": verdict.mistakes, "warning": verdict.warnings}
-    return [_finding_document(kind, finding) for kind, findings in kinds.items() for finding in findings]
+    return [_build_finding_document(kind, finding) for kind, findings in kinds.items() for finding in findings]
 
 
-def _lines(consequences: Consequences, will: str) -> Iterator[tuple[str, str | None]]:
+def _describe_consequences(consequences: Consequences, will: str) -> Iterator[tuple[str, str | None]]:
     """Yield a line and its colour for each consequence: losses in red, then gains, changed volumes and restarts.
 
     `will` is the word "will", or "would" in a dry run.
@@ -87,23 +87,23 @@ def _lines(consequences: Consequences, will: str) -> Iterator[tuple[str, str | N
         yield f"{plural(consequences.restarts, 'instance')} {will} be restarted", None
 
 
-def _finding_document(kind: str, finding: Finding) -> dict[str, object]:
+def _build_finding_document(kind: str, finding: Finding) -> dict[str, object]:
     """Return a finding for JSON output. Its message is left out, because that may quote a value that is a secret."""
     return {"kind": kind, "code": finding.code, "id": finding.id, "field": finding.field, "fix": finding.fix}
 
 
-def _consequences_document(consequences: Consequences) -> dict[str, object]:
-    def both(change: GainedAndLost) -> dict[str, object]:
+def _build_consequences_document(consequences: Consequences) -> dict[str, object]:
+    def to_document(change: GainedAndLost) -> dict[str, object]:
         return {"gained": list(change.gained), "lost": list(change.lost)}
 
     return {
         "id": consequences.id,
         "restarts": consequences.restarts,
-        "urls": both(consequences.urls),
-        "ports": both(consequences.ports),
-        "names": both(consequences.names),
-        "vips": both(consequences.vips),
-        "volumes": both(consequences.volumes),
+        "urls": to_document(consequences.urls),
+        "ports": to_document(consequences.ports),
+        "names": to_document(consequences.names),
+        "vips": to_document(consequences.vips),
+        "volumes": to_document(consequences.volumes),
         "changed_volumes": [asdict(change) for change in consequences.changed_volumes],
         "without_effect": list(consequences.without_effect),
     }

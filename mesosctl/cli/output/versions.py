@@ -23,7 +23,7 @@ from mesosctl.support.text import host_list, versions_text
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember
-from mesosctl.tasks.zookeeper.package import HOME, PACKAGE, pinned
+from mesosctl.tasks.zookeeper.package import HOME, PACKAGE, get_pinned_tarball
 
 FINALIZES_EARLIER = "Hosts keep one previous version, so the last upgrade can no longer be rolled back afterwards."
 
@@ -36,7 +36,7 @@ class _Build(NamedTuple):
     """The name that distinguishes different builds of the same version."""
 
 
-def present(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
+def format_current_versions(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
     """Yield one line with the running version of Mesos, and one with that of ZooKeeper.
 
     If the hosts differ, a line lists each version with its hosts. If they run different builds of one Mesos version, it
@@ -61,9 +61,9 @@ def present(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
         yield f"Version of ZooKeeper: {versions_text(zookeeper_versions)}"
 
 
-def unfinalized(hosts: Sequence[HostStatus]) -> Iterator[str]:
+def format_open_upgrade(hosts: Sequence[HostStatus]) -> Iterator[str]:
     """Yield the lines about an upgrade that is unfinished, or that can still be finalized or rolled back, if any."""
-    if unfinished := unfinished_upgrade.problems(hosts):
+    if unfinished := unfinished_upgrade.find_problems(hosts):
         yield from (f"Unfinished upgrade on {host_list(problem.hosts, 60)}: {problem.text}" for problem in unfinished)
         yield f"  → {unfinished_upgrade.FINISH}"
     elif upgraded := [host for host in hosts if host.former_version]:
@@ -74,23 +74,25 @@ def unfinalized(hosts: Sequence[HostStatus]) -> Iterator[str]:
         yield f"Upgrade{since}: `mesosctl upgrade --finalize` keeps it, `mesosctl rollback` undoes it"
 
 
-def forward(cluster: Cluster, plan: Report, statuses: Mapping[str, HostStatus], packages: Versions) -> Iterator[str]:
+def format_upgrade_changes(
+    cluster: Cluster, plan: Report, statuses: Mapping[str, HostStatus], packages: Versions
+) -> Iterator[str]:
     """Yield a line for each program whose version an upgrade will change, such as `Mesos: 0.1.0 → 0.2.0`."""
-    new_releases = _pending(plan, f"link {CURRENT}")
+    new_releases = _find_pending_subjects(plan, f"link {CURRENT}")
     builds = {name: _Build(re.sub(r"-[0-9a-f]{8}$", "", release), release) for name, release in new_releases.items()}
-    yield from _mesos(statuses, builds)
-    yield from _zookeeper(statuses, new_zookeeper(cluster, plan))
-    yield from _packages(packages)
+    yield from _format_mesos_change(statuses, builds)
+    yield from _format_zookeeper_change(statuses, find_new_zookeeper_versions(cluster, plan))
+    yield from _format_package_changes(packages)
 
 
-def new_zookeeper(cluster: Cluster, plan: Report) -> dict[str, str]:
+def find_new_zookeeper_versions(cluster: Cluster, plan: Report) -> dict[str, str]:
     """Map each host on which the plan installs a ZooKeeper tarball to the version in the tarball's file name."""
-    file = (cluster.zookeeper.tarball or pinned(cluster)).location.rpartition("/")[2]
+    file = (cluster.zookeeper.tarball or get_pinned_tarball(cluster)).location.rpartition("/")[2]
     version = re.search(r"\d+(\.\d+)+", file)
-    return dict.fromkeys(_pending(plan, f"archive {HOME}"), version[0] if version else file)
+    return dict.fromkeys(_find_pending_subjects(plan, f"archive {HOME}"), version[0] if version else file)
 
 
-def way_back(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str]:
+def format_rollback_changes(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str]:
     """Yield a line for each program whose version a rollback will change, and one if a package cannot be rolled
     back.
     """
@@ -99,9 +101,9 @@ def way_back(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str
         for name, release in former.releases.items()
         if release and name in statuses
     }
-    yield from _mesos(statuses, former_builds)
-    yield from _zookeeper(statuses, former.zookeepers)
-    yield from _packages(former.packages)
+    yield from _format_mesos_change(statuses, former_builds)
+    yield from _format_zookeeper_change(statuses, former.zookeepers)
+    yield from _format_package_changes(former.packages)
 
     unavailable = {
         name: package for name, host in former.packages.items() for package in host.versions if not package.wanted
@@ -111,7 +113,7 @@ def way_back(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str
         yield f"{stuck.name} will stay at {stuck.installed}: the package sources no longer have the previous version"
 
 
-def _pending(plan: Report, resource: str) -> dict[str, str]:
+def _find_pending_subjects(plan: Report, resource: str) -> dict[str, str]:
     """Return the hosts on which the plan changes `resource`, each with the `subject` of its result, such as a
     release.
     """
@@ -119,12 +121,12 @@ def _pending(plan: Report, resource: str) -> dict[str, str]:
     return {name: result.subject for name, result in pending if result.resource == resource}
 
 
-def _mesos(statuses: Mapping[str, HostStatus], new: Mapping[str, _Build]) -> Iterator[str]:
+def _format_mesos_change(statuses: Mapping[str, HostStatus], new: Mapping[str, _Build]) -> Iterator[str]:
     """Yield the line about the change of Mesos, unless every host already has its `new` build.
 
     If a host only gets another build of the same version, the line shows releases instead of versions.
     """
-    old = {name: _installed(statuses[name]) for name in new if name in statuses}
+    old = {name: _get_installed_build(statuses[name]) for name in new if name in statuses}
     changed = [name for name in old if old[name].release != new[name].release]
     if not changed:
         return
@@ -135,25 +137,27 @@ def _mesos(statuses: Mapping[str, HostStatus], new: Mapping[str, _Build]) -> Ite
     else:
         before = {name: old[name].version for name in changed}
         after = {name: new[name].version for name in changed}
-    yield _line("Mesos", before, after)
+    yield _format_change("Mesos", before, after)
 
 
-def _installed(host: HostStatus) -> _Build:
+def _get_installed_build(host: HostStatus) -> _Build:
     return _Build(host.version or "none", host.release or "none")
 
 
-def _zookeeper(statuses: Mapping[str, HostStatus], new: Mapping[str, str]) -> Iterator[str]:
+def _format_zookeeper_change(statuses: Mapping[str, HostStatus], new: Mapping[str, str]) -> Iterator[str]:
     if new:
-        yield _line("ZooKeeper", {name: _serving(statuses.get(name)) for name in new}, new)
+        yield _format_change(
+            "ZooKeeper", {name: _get_running_zookeeper_version(statuses.get(name)) for name in new}, new
+        )
 
 
-def _serving(host: HostStatus | None) -> str:
+def _get_running_zookeeper_version(host: HostStatus | None) -> str:
     """Return the version that a host's ZooKeeper server reports, or "unknown version"."""
     member = host.standings.get(Role.ZOOKEEPER) if host else None
     return (member.version if isinstance(member, ZooKeeperMember) else "") or "unknown version"
 
 
-def _packages(packages: Versions) -> Iterator[str]:
+def _format_package_changes(packages: Versions) -> Iterator[str]:
     """Yield a line for each OS package whose version changes on any host."""
     changes: dict[str, dict[str, PackageVersion]] = {}
     for host, versions in packages.items():
@@ -163,14 +167,14 @@ def _packages(packages: Versions) -> Iterator[str]:
     for name, hosts in changes.items():
         old = {host: package.installed for host, package in hosts.items()}
         new = {host: package.wanted for host, package in hosts.items()}
-        yield _line("ZooKeeper" if name == PACKAGE else name, old, new)
+        yield _format_change("ZooKeeper" if name == PACKAGE else name, old, new)
 
 
-def _line(what: str, old: Mapping[str, str], new: Mapping[str, str]) -> str:
+def _format_change(what: str, old: Mapping[str, str], new: Mapping[str, str]) -> str:
     return f"{what}: {versions_text(old)} → {versions_text(new)}"
 
 
-def after_canary_failure(failure: CanaryFailure, command: str) -> str:
+def describe_canary_failure(failure: CanaryFailure, command: str) -> str:
     """Return what state the cluster is in after an upgrade failed on its canaries, and what to do next."""
     names, again = host_list(failure.canaries, 60), f"fix the cause above, and run mesosctl {command} again"
     if failure.not_restored:
@@ -181,6 +185,6 @@ def after_canary_failure(failure: CanaryFailure, command: str) -> str:
     return f"Rolled back {names}; the other hosts kept the previous version. Next: {again}"
 
 
-def canary_line(canaries: Sequence[Host]) -> str:
+def describe_canaries(canaries: Sequence[Host]) -> str:
     names = host_list([host.name for host in canaries], 60)
     return f"Canary: {names}. If a service does not work there afterwards, it will be rolled back."

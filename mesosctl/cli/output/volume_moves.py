@@ -12,55 +12,55 @@ from dataclasses import replace
 
 import click
 
-from mesosctl.cli.output.tasks_and_volumes import deletion_lines, described, volume_line
+from mesosctl.cli.output.tasks_and_volumes import describe_volume, format_deleted_volumes, format_volume_fate
 from mesosctl.inspection.lost_agents import format_restore_command
 from mesosctl.operations.apps.volume_plan import LossCause, VolumeLoss, VolumeMove
 from mesosctl.operations.hosts.remove import Departure
 from mesosctl.support.text import printable
 
 
-def volume_lines(plan: Departure) -> Iterator[str]:
+def format_volume_plan(plan: Departure) -> Iterator[str]:
     """Yield lines that list the volumes that move, stay on the host or are deleted, and the effects on their apps."""
     for move in plan.volumes.moves:
-        yield from _move_lines(plan, move)
+        yield from _format_move(plan, move)
     for kept in plan.kept:
-        yield volume_line(replace(kept.volume, path=kept.path), "will stay on that host, in:")
+        yield format_volume_fate(replace(kept.volume, path=kept.path), "will stay on that host, in:")
 
     surviving_ids = plan.volumes.moved_volumes | {kept.volume.id for kept in plan.kept}
     deleted_holdings = [
         replace(agent, volumes=tuple(volume for volume in agent.volumes if volume.id not in surviving_ids))
         for agent in plan.holdings
     ]
-    yield from deletion_lines(deleted_holdings)
+    yield from format_deleted_volumes(deleted_holdings)
 
-    yield from dict.fromkeys(_loss_line(plan.host.name, loss) for loss in plan.volumes.losses)
+    yield from dict.fromkeys(_format_loss(plan.host.name, loss) for loss in plan.volumes.losses)
     if plan.kept:
         yield "    to have such data in a file, first run: mesosctl volume export APP FILE"
         yield "    to delete all volumes of the host instead, and move none, add --delete-volumes"
     if plan.force and any(loss.cause is LossCause.REQUESTED for loss in plan.volumes.losses):
-        yield from _restore_first_lines(sorted(plan.volumes.lost_apps))
+        yield from _format_restore_advice(sorted(plan.volumes.lost_apps))
 
 
-def _restore_first_lines(apps: Sequence[str]) -> Iterator[str]:
+def _format_restore_advice(apps: Sequence[str]) -> Iterator[str]:
     advice = "If you have a backup, restore it first. The data then go to another host, and no empty instance serves:"
     yield f"  {click.style(advice, fg='yellow')}"
     yield f"    {format_restore_command(apps)}"
 
 
-def kept_lines(plan: Departure) -> Iterator[str]:
+def format_kept_volumes(plan: Departure) -> Iterator[str]:
     """Yield a line for each volume that could not move, saying where on the removed host its data are."""
     for kept in plan.kept:
         owner = kept.volume.app or kept.volume.id
         yield printable(f"{owner}: its data were left on {plan.host.name}, in {kept.path}")
 
 
-def _move_lines(plan: Departure, move: VolumeMove) -> Iterator[str]:
+def _format_move(plan: Departure, move: VolumeMove) -> Iterator[str]:
     """Yield the lines for one instance whose volumes move: where they go, and what happens to the instance
     meanwhile.
     """
     verb = "has been copied" if move.is_copied else "will move"
     for volume in (volume for agent in plan.holdings for volume in agent.volumes if volume.id in move.volumes):
-        yield f"  {described(volume)} {verb} to {printable(move.to)}"
+        yield f"  {describe_volume(volume)} {verb} to {printable(move.to)}"
 
     if move.is_suspended:
         yield "    its instance will stay suspended"
@@ -73,7 +73,7 @@ def _move_lines(plan: Departure, move: VolumeMove) -> Iterator[str]:
         yield "    its host name will change: a program that files its data under that name would start empty"
 
 
-def _loss_line(host: str, loss: VolumeLoss) -> str:
+def _format_loss(host: str, loss: VolumeLoss) -> str:
     """Return two lines that say why an app loses its volume on `host`, and how the app will start afterwards."""
     fate = f"cannot move, because {loss.reason}" if loss.reason else "will be given up"
     if loss.cause is LossCause.PINNED:
@@ -85,7 +85,7 @@ def _loss_line(host: str, loss: VolumeLoss) -> str:
     return f"  {printable(loss.app)}: its volume on {host} {click.style(printable(fate), fg='red')}\n    {result}"
 
 
-def volumes_document(departure: Departure) -> dict[str, object]:
+def make_volumes_document(departure: Departure) -> dict[str, object]:
     """Return the fields `moved_volumes`, `lost_volumes` and `kept_volumes` of the command's JSON or YAML output."""
     plan = departure.volumes
     moves = [

@@ -15,9 +15,9 @@ import click
 
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, run_options_without, yes_option
-from mesosctl.cli.envelope import documented, reporting_errors
+from mesosctl.cli.envelope import reporting_errors, with_output_document
 from mesosctl.cli.layout import show_list
-from mesosctl.cli.output.orphaned_workloads import loss_lines, losses_document
+from mesosctl.cli.output.orphaned_workloads import build_losses_document, format_losses
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, RefusedError
@@ -31,7 +31,7 @@ from mesosctl.support.text import host_list, plural
 
 
 @click.command(short_help="Rebuild ZooKeeper after most of its servers are permanently lost.")
-@documented("recover quorum")
+@with_output_document("recover quorum")
 @click.argument("hosts", nargs=-1, metavar="[HOST...]")
 @inventory_only_option
 @click.option(
@@ -75,7 +75,9 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
     def show_plan(self, plan: Rebuild, *, dry_run: bool) -> None:
         if plan.resumed:
             echo("This will continue a recovery that was interrupted.")
-        show_list(f"{self.cluster.name} will continue without {host_list(self.lost_hosts, 60)}:", _lines(plan))
+        show_list(
+            f"{self.cluster.name} will continue without {host_list(self.lost_hosts, 60)}:", _describe_rebuild(plan)
+        )
 
     def show_outcome(self, plan: Rebuild, outcome: Outcome) -> None:
         """Print the new number of ZooKeeper servers and, if it is below three, how to add more."""
@@ -97,8 +99,8 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
             fields |= {
                 "resumed": plan.resumed,
                 "newest": plan.newest,
-                "zookeeper_members": _members(plan, Role.ZOOKEEPER),
-                **losses_document(plan.losses),
+                "zookeeper_members": _list_remaining_hosts(plan, Role.ZOOKEEPER),
+                **build_losses_document(plan.losses),
             }
         return fields
 
@@ -113,7 +115,7 @@ class RefillView(ClusterView[Refill, Outcome]):
     needs_operator = True
 
     def show_plan(self, plan: Refill, *, dry_run: bool) -> None:
-        show_list(f"{self.cluster.name} will regain its quorum:", _refill_lines(plan))
+        show_list(f"{self.cluster.name} will regain its quorum:", _describe_refill(plan))
 
     def show_outcome(self, plan: Refill, outcome: Outcome) -> None:
         echo("\nZooKeeper has a quorum again. Next: `mesosctl bootstrap`, then `mesosctl start-cluster`")
@@ -125,7 +127,7 @@ class RefillView(ClusterView[Refill, Outcome]):
                 "resumed": False,
                 "newest": plan.newest,
                 "zookeeper_members": [host.name for host in self.cluster.with_role(Role.ZOOKEEPER)],
-                **losses_document(plan.losses),
+                **build_losses_document(plan.losses),
             }
         return fields
 
@@ -133,44 +135,44 @@ class RefillView(ClusterView[Refill, Outcome]):
         return refusal.plan if isinstance(refusal, RefillRefusal) else None
 
 
-def _refill_lines(plan: Refill) -> Iterator[str]:
+def _describe_refill(plan: Refill) -> Iterator[str]:
     yield (
         f"ZooKeeper will be set up on {host_list(plan.servers.needed, 60)}, and copy the data of {plan.newest} (last "
-        f"transaction: {_positions(plan.survivors)})"
+        f"transaction: {_format_last_transactions(plan.survivors)})"
     )
     yield f"changes that only {host_list((*plan.servers.empty, *plan.servers.silent), 60)} had will be gone"
-    yield from loss_lines(plan.losses)
+    yield from format_losses(plan.losses)
 
 
-def _positions(survivors: Mapping[str, ServerState]) -> str:
+def _format_last_transactions(survivors: Mapping[str, ServerState]) -> str:
     """Return each surviving server with the id (zxid) of its last ZooKeeper transaction."""
     return ", ".join(f"{name} at {state.zxid:#x}" for name, state in survivors.items())
 
 
-def _members(plan: Rebuild, role: Role) -> list[str]:
+def _list_remaining_hosts(plan: Rebuild, role: Role) -> list[str]:
     """Return the names of the hosts that will have this role after the rebuild."""
     return [host.name for host in plan.after.with_role(role)]
 
 
-def _lines(plan: Rebuild) -> Iterator[str]:
+def _describe_rebuild(plan: Rebuild) -> Iterator[str]:
     """Yield the lines of a rebuild's plan: whose data are used, which servers remain, what is lost, and what
     restarts.
     """
-    yield f"ZooKeeper will be rebuilt from the data of {plan.newest} (last transaction: {_positions(plan.survivors)})"
+    yield f"ZooKeeper will be rebuilt from the data of {plan.newest} (last transaction: {_format_last_transactions(plan.survivors)})"
     yield "changes that only the lost servers had will be gone"
     if not plan.resumed:
         yield f"each survivor will first copy its data to {plan.after.zookeeper.data_dir}/{plan.copy_name}"
 
-    yield f"ZooKeeper servers afterwards: {host_list(_members(plan, Role.ZOOKEEPER), 60)}"
-    if masters := _members(plan, Role.MASTER):
+    yield f"ZooKeeper servers afterwards: {host_list(_list_remaining_hosts(plan, Role.ZOOKEEPER), 60)}"
+    if masters := _list_remaining_hosts(plan, Role.MASTER):
         yield f"masters afterwards: {host_list(masters, 60)}, with a quorum of {plan.after.mesos.quorum}"
-    if marathons := _members(plan, Role.MARATHON):
+    if marathons := _list_remaining_hosts(plan, Role.MARATHON):
         yield f"Marathons afterwards: {host_list(marathons, 60)}"
 
     if agents := [host.name for host in plan.lost if host.has(Role.AGENT)]:
         text = f"the tasks of {host_list(agents, 60)} will be replaced; apps with a volume there will get an empty one"
         yield click.style(text, fg="yellow")
-    yield from loss_lines(plan.losses)
+    yield from format_losses(plan.losses)
 
     yield "ZooKeeper, masters, agents and Marathon will restart"
     yield f"{plan.after.path.name}: the lost hosts will be deleted, and their addresses added to lost_hosts"

@@ -19,9 +19,9 @@ from mesosctl.cli.common import (
     run_options_without,
     yes_option,
 )
-from mesosctl.cli.envelope import documented
-from mesosctl.cli.output.rotation import pause_option, paused_lines
-from mesosctl.cli.output.status_table import login_lines
+from mesosctl.cli.envelope import with_output_document
+from mesosctl.cli.output.rotation import format_pause_message, pause_option
+from mesosctl.cli.output.status_table import format_login_hints
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
@@ -32,7 +32,7 @@ from mesosctl.support.text import host_list, plural
 
 
 @click.command(short_help="Manage a secured cluster again after its control machine's files were lost.")
-@documented("recover secrets")
+@with_output_document("recover secrets")
 @inventory_option
 @dry_run_option
 @pause_option
@@ -90,12 +90,12 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
     def show_outcome(self, plan: RecoveryPlan, outcome: Rotated) -> None:
         """Print how to continue if the replacement was paused, and otherwise how to log in and what to do next."""
         if outcome.is_paused:
-            for line in paused_lines(self.cluster, "recover secrets"):
+            for line in format_pause_message(self.cluster, "recover secrets"):
                 echo(line, wrap=True)
             return
 
         echo()
-        for line in login_lines(self.cluster):
+        for line in format_login_hints(self.cluster):
             echo(line, wrap=True)
         echo("\nNext: mesosctl keys rotate, if the SSH keys were lost too; then mesosctl state export FILE", wrap=True)
 

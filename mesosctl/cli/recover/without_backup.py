@@ -15,9 +15,13 @@ import click
 
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, run_options_without, yes_option
-from mesosctl.cli.envelope import documented
+from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.layout import show_list
-from mesosctl.cli.output.orphaned_workloads import ending_document, ownerless_lines, task_lines
+from mesosctl.cli.output.orphaned_workloads import (
+    build_ending_tasks_document,
+    format_ownerless_volumes,
+    format_task_counts,
+)
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
@@ -26,7 +30,7 @@ from mesosctl.operations.recovery.without_backup import FreshStart, WithoutBacku
 
 
 @click.command(short_help="Continue without a backup after ZooKeeper has lost its data.")
-@documented("recover without-backup")
+@with_output_document("recover without-backup")
 @inventory_only_option
 @click.option("--end-tasks", is_flag=True, help="Also kill the tasks of the previous Marathon. Their volumes are kept.")
 @dry_run_option
@@ -51,7 +55,7 @@ class FreshStartView(ClusterView[FreshStart, Outcome]):
 
     def show_plan(self, plan: FreshStart, *, dry_run: bool) -> None:
         state = "will start afresh" if plan.restarts else "has already started afresh"
-        show_list(f"{self.cluster.name} {state}:", _lines(plan, end_tasks=self.end_tasks))
+        show_list(f"{self.cluster.name} {state}:", _describe_fresh_start(plan, end_tasks=self.end_tasks))
 
     def show_result(self, plan: FreshStart, outcome: Outcome | None) -> None:
         """Print the command to run next, unless this was a dry run with pending changes."""
@@ -63,15 +67,17 @@ class FreshStartView(ClusterView[FreshStart, Outcome]):
             echo("\nNext: mesosctl status")
 
     def document(self, plan: FreshStart | None, outcome: Outcome | None) -> Fields:
-        return ending_document(plan.tasks if self.end_tasks else ()) if plan else {}
+        return build_ending_tasks_document(plan.tasks if self.end_tasks else ()) if plan else {}
 
 
-def _lines(plan: FreshStart, *, end_tasks: bool) -> Iterator[str]:
+def _describe_fresh_start(plan: FreshStart, *, end_tasks: bool) -> Iterator[str]:
     """Yield the lines of the plan: what is forgotten and restarted, and what happens to the old tasks and volumes."""
     if plan.restarts:
         yield "the previous apps, pods, quotas, weights and drains will be forgotten"
         yield "Marathon, masters and agents will restart"
-    yield from task_lines(plan.tasks, click.style("will end", fg="red") if end_tasks else "will keep running unmanaged")
+    yield from format_task_counts(
+        plan.tasks, click.style("will end", fg="red") if end_tasks else "will keep running unmanaged"
+    )
     if not plan.tasks:
         yield "the previous Marathon has no running tasks"
-    yield from ownerless_lines(plan.volumes)
+    yield from format_ownerless_volumes(plan.volumes)

@@ -24,7 +24,7 @@ from mesosctl.cli.common import (
     run_options_with_stages,
 )
 from mesosctl.cli.output import summary, versions
-from mesosctl.cli.output.tasks_and_volumes import deletion_lines, task_lines
+from mesosctl.cli.output.tasks_and_volumes import format_deleted_volumes, format_killed_tasks
 from mesosctl.cli.questions import require_operator
 from mesosctl.cli.screen import echo
 from mesosctl.cli.session import STAGE_NAMES, Session
@@ -102,16 +102,16 @@ def _trust_new_hosts(session: Session) -> None:
     A key that has changed is never offered here. That host is refused until `hosts trust --replace` is run.
     """
     from mesosctl.cli.output import fingerprints
-    from mesosctl.operations.access.host_trust import hosts_without_keys, plan_trust
+    from mesosctl.operations.access.host_trust import find_hosts_without_keys, plan_trust
 
-    hosts = hosts_without_keys(session.cluster, session.limit.hosts)
+    hosts = find_hosts_without_keys(session.cluster, session.limit.hosts)
     if not hosts:
         return
 
     trust = plan_trust(session.cluster, hosts)
     if trust.unconfirmed:
-        fingerprints.show(trust)
-        fingerprints.confirm(trust)
+        fingerprints.show_keys(trust)
+        fingerprints.confirm_keys(trust)
         echo()
 
     trust.apply()
@@ -143,7 +143,7 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
             return
 
         if failure := outcome.canary_failure:
-            echo(f"\n{versions.after_canary_failure(failure, 'bootstrap')}", wrap=True)
+            echo(f"\n{versions.describe_canary_failure(failure, 'bootstrap')}", wrap=True)
             echo("If the inventory has a change that all hosts must make together, add --no-canary.", wrap=True)
         elif code is ExitCode.OK and (loss := plan.lost_data):
             echo(f"\n{loss.title}. Next: {loss.fix}", wrap=True)
@@ -167,13 +167,13 @@ def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
     if not plan.report:
         return
     if not upgrade:
-        if new := versions.new_zookeeper(cluster, plan.report):
+        if new := versions.find_new_zookeeper_versions(cluster, plan.report):
             echo(f"\nWill install ZooKeeper {versions_text(new)} on {host_list(new, 50)}", wrap=True)
         return
 
     # The document has no versions, so these lines are printed with --output too.
     echo("\nThis changes the version. The previous one will be kept for `mesosctl rollback`.", wrap=True, always=True)
-    for line in versions.forward(cluster, plan.report, upgrade.before, {}):
+    for line in versions.format_upgrade_changes(cluster, plan.report, upgrade.before, {}):
         echo(line, wrap=True, always=True)
     if upgrade.finalizes_earlier:
         echo(versions.FINALIZES_EARLIER, wrap=True, always=True)
@@ -181,7 +181,7 @@ def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
     if upgrade.why_no_canary:
         echo(f"No canary: {upgrade.why_no_canary}. Services will still restart one at a time.", wrap=True, always=True)
     else:
-        echo(versions.canary_line(upgrade.canaries), wrap=True, always=True)
+        echo(versions.describe_canaries(upgrade.canaries), wrap=True, always=True)
     if upgrade.other_changes:
         echo(
             "The inventory's other changes can prevent a rollback. To be sure of one, upgrade without them first.",
@@ -234,8 +234,8 @@ class ResetView(ReportView[ResetPlan, Outcome]):
     def show_plan(self, plan: ResetPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)
 
-        lines = list(task_lines(task for agent in plan.holdings for task in agent.tasks))
+        lines = list(format_killed_tasks(task for agent in plan.holdings for task in agent.tasks))
         if self.deletes_data:
-            lines += deletion_lines(plan.holdings)
+            lines += format_deleted_volumes(plan.holdings)
         if lines:
             echo("\n".join(["", "Tasks and persistent volumes", *lines]), always=True)

@@ -18,17 +18,17 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, output_option, yes_option
-from mesosctl.cli.output.display import lively
+from mesosctl.cli.output.display import can_draw_live
 from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import echo, render
-from mesosctl.cli.session import Session, load
+from mesosctl.cli.session import Session, load_and_print_warnings
 from mesosctl.cli.view import View
 from mesosctl.distribution.offline import contents, requirements
 from mesosctl.distribution.offline.contents import BundledFile, OfflineBundle, TargetSystem
 from mesosctl.distribution.offline.create import BundleMaker
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.resolve import resolve_cluster
-from mesosctl.operations.setup.create_bundle import BundleCreated, BundlePlan, CreateBundle, systems_of_hosts
+from mesosctl.operations.setup.create_bundle import BundleCreated, BundlePlan, CreateBundle, gather_host_systems
 from mesosctl.support.text import plural
 
 
@@ -102,14 +102,14 @@ def create(
     createrepo_c for the RHEL family, and a Docker engine for images. If it is interrupted, run it again: it continues
     where it stopped.
     """
-    cluster = resolve_cluster(load(inventory, require_secrets=False))
-    requested_systems = [requirements.named(name, arch or platform.machine()) for name in systems]
+    cluster = resolve_cluster(load_and_print_warnings(inventory, require_secrets=False))
+    requested_systems = [requirements.parse_system(name, arch or platform.machine()) for name in systems]
 
     ticker = Ticker()
     operation = CreateBundle(
         cluster=cluster,
         file=file or cluster.bundle or Path(f"{cluster.name}.bundle.tar"),
-        systems=requested_systems or _ask_hosts(inventory),
+        systems=requested_systems or _detect_host_systems(inventory),
         packages=packages,
         images=images,
         apps=apps,
@@ -133,7 +133,7 @@ class BundleView(View[BundlePlan, BundleCreated]):
 
     def show_plan(self, plan: BundlePlan, *, dry_run: bool) -> None:
         self.ticker.end()
-        for line in _plan(plan.maker):
+        for line in _describe_planned_bundle(plan.maker):
             echo(line)
         if dry_run:
             echo(f"{plan.file} would be written")
@@ -152,12 +152,12 @@ class BundleView(View[BundlePlan, BundleCreated]):
 @output_option
 def show(file: Path, files: bool, output: str) -> ExitCode:
     """Show what the bundle FILE contains."""
-    render(contents.read(file), output, text=partial(_show, files=files), document=_document)
+    render(contents.read(file), output, text=partial(_print_bundle, files=files), document=_make_document)
     return ExitCode.OK
 
 
-def _show(offline_bundle: OfflineBundle, *, files: bool) -> None:
-    for line in _lines(offline_bundle):
+def _print_bundle(offline_bundle: OfflineBundle, *, files: bool) -> None:
+    for line in _describe_bundle(offline_bundle):
         echo(line)
     if files:
         for name, entry in sorted(offline_bundle.manifest.files.items()):
@@ -186,7 +186,7 @@ class Ticker:
     """
 
     def __init__(self) -> None:
-        self._lively = lively(sys.stderr)
+        self._lively = can_draw_live(sys.stderr)
         self._last = ""
 
     def __call__(self, what: str, arrived: int, total: int) -> None:
@@ -204,35 +204,35 @@ class Ticker:
         self._last = ""
 
 
-def _ask_hosts(inventory: Path) -> list[TargetSystem]:
+def _detect_host_systems(inventory: Path) -> list[TargetSystem]:
     """Connect to the inventory's hosts and return their operating systems. Raises MesosctlError if one does not
     answer.
     """
     session = Session(inventory, RunOptions())
     session.catch_up(only_if_behind=True)
-    return systems_of_hosts(session.context)
+    return gather_host_systems(session.context)
 
 
-def _plan(maker: BundleMaker) -> Iterator[str]:
+def _describe_planned_bundle(maker: BundleMaker) -> Iterator[str]:
     """Yield lines that list the packages, tarballs and images that a new bundle will contain."""
     yield f"A bundle for {maker.cluster.name} ({plural(len(maker.cluster.hosts), 'host')}):"
     for system in maker.systems:
         downloads = maker.downloads[system.folder]
         size = sum(download.size for download in downloads)
         yield f"  {system.name}: {plural(len(downloads), 'package')} to download, {size / 1e6:.0f} MB"
-        yield from _components(system)
-    for tarball in maker.tarballs():
+        yield from _format_component_packages(system)
+    for tarball in maker.list_tarballs():
         yield f"  {tarball.title}"
     for name in maker.images:
         yield f"  image {name}"
 
 
-def _components(system: TargetSystem) -> Iterator[str]:
+def _format_component_packages(system: TargetSystem) -> Iterator[str]:
     for title, names in system.components.items():
         yield f"    {title}: {', '.join(names)}"
 
 
-def _lines(offline_bundle: OfflineBundle) -> Iterator[str]:
+def _describe_bundle(offline_bundle: OfflineBundle) -> Iterator[str]:
     """Yield lines that list what a bundle contains, with sizes: packages, builds of Mesos, tarballs and images."""
     manifest = offline_bundle.manifest
     size = f"{offline_bundle.size / 1e6:.0f} MB"
@@ -241,24 +241,24 @@ def _lines(offline_bundle: OfflineBundle) -> Iterator[str]:
     for system in manifest.systems:
         files = [file for name, file in manifest.files.items() if name.startswith(f"{system.folder}/")]
         # One of the files is the package index.
-        yield f"  {system.name}: {plural(len(files) - 1, 'package')}, {_size(files)}"
-        yield from _components(system)
+        yield f"  {system.name}: {plural(len(files) - 1, 'package')}, {_format_total_size(files)}"
+        yield from _format_component_packages(system)
 
     for runtime in manifest.runtimes:
-        python, size = f"{runtime.python[0]}.{runtime.python[1]}", _size([manifest.files[runtime.file]])
+        python, size = f"{runtime.python[0]}.{runtime.python[1]}", _format_total_size([manifest.files[runtime.file]])
         yield f"  Mesos and Marathon of mesosctl {runtime.version} for Python {python}, {size}"
     for name, file in manifest.files.items():
         if name.startswith("tarballs/"):
-            yield f"  tarball {name.partition('/')[2]}, {_size([file])}"
+            yield f"  tarball {name.partition('/')[2]}, {_format_total_size([file])}"
     for image in manifest.images:
-        yield f"  image {image.name}, {_size([manifest.files[image.file]])}"
+        yield f"  image {image.name}, {_format_total_size([manifest.files[image.file]])}"
 
 
-def _size(files: Sequence[BundledFile]) -> str:
+def _format_total_size(files: Sequence[BundledFile]) -> str:
     return f"{sum(file.size for file in files) / 1e6:.0f} MB"
 
 
-def _document(offline_bundle: OfflineBundle) -> dict[str, object]:
+def _make_document(offline_bundle: OfflineBundle) -> dict[str, object]:
     import msgspec
 
     return {

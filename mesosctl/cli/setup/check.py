@@ -29,10 +29,10 @@ from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CHECKS, check_of, repair
+from mesosctl.inspection.check import CHECKS, get_check_id, repair
 from mesosctl.operations.base import Outcome, Plan, StepsOperation
 from mesosctl.operations.setup.preflight import check_hosts, have_passed
-from mesosctl.problems import Problem, Severity, merged
+from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.support.text import host_list, plural
 
 COLOURS = {Severity.OK: "green", Severity.WARNING: "yellow", Severity.ERROR: "red"}
@@ -56,19 +56,19 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     if fix and not (yes or dry_run):
         require_operator()
 
-    findings, facts = _look(session)
-    if fix and (step := repair.step(session.cluster, facts, findings)):
-        _show(session, findings)
-        question = f"Fix this on {plural(len(_hosts(findings)), 'host')}?"
+    findings, facts = _run_checks(session)
+    if fix and (step := repair.plan_repairs(session.cluster, facts, findings)):
+        _print_findings(session, findings)
+        question = f"Fix this on {plural(len(_list_affected_hosts(findings)), 'host')}?"
         operation = StepsOperation(action="check --fix", steps=[step], question=question)
         view: ReportView[Plan, Outcome] = ReportView(session) if dry_run else RepairView(session)
         code = session.perform(operation, view, yes=yes, dry_run=dry_run)
         if dry_run or code is ExitCode.INTERRUPTED:
             return code
         # Check again, so that the result shows the hosts after the repairs.
-        findings, _ = _look(session)
+        findings, _ = _run_checks(session)
 
-    render(findings, options.output, text=partial(_show, session), document=partial(_document, session))
+    render(findings, options.output, text=partial(_print_findings, session), document=partial(_make_document, session))
     return ExitCode.OK if have_passed(findings) else ExitCode.FAILED
 
 
@@ -79,18 +79,18 @@ class RepairView(ReportView[Plan, Outcome]):
         """Print nothing, because the checks run again afterwards and their findings are the result."""
 
 
-def _look(session: Session) -> tuple[Sequence[Problem], Mapping[str, Facts]]:
+def _run_checks(session: Session) -> tuple[Sequence[Problem], Mapping[str, Facts]]:
     """Run the preflight checks, and return their findings and the facts gathered from each host."""
     checked = check_hosts(replace(session.context, action="check"))
     return checked.results, checked.facts
 
 
-def _hosts(findings: Sequence[Problem]) -> list[str]:
+def _list_affected_hosts(findings: Sequence[Problem]) -> list[str]:
     """Return the hosts that the findings are about, without duplicates."""
     return list(dict.fromkeys(host for finding in findings for host in finding.hosts))
 
 
-def _document(session: Session, findings: Sequence[Problem]) -> dict[str, object]:
+def _make_document(session: Session, findings: Sequence[Problem]) -> dict[str, object]:
     return {
         "cluster": session.cluster.name,
         "ok": have_passed(findings),
@@ -100,7 +100,7 @@ def _document(session: Session, findings: Sequence[Problem]) -> dict[str, object
 
 def _as_finding(result: Problem) -> dict[str, str]:
     return {
-        "check": check_of(result),
+        "check": get_check_id(result),
         "host": result.hosts[0] if result.hosts else "",
         "severity": result.severity,
         "message": result.text,
@@ -109,51 +109,53 @@ def _as_finding(result: Problem) -> dict[str, str]:
     }
 
 
-def _show(session: Session, findings: Sequence[Problem]) -> None:
+def _print_findings(session: Session, findings: Sequence[Problem]) -> None:
     """Print the findings, and then a summary line with the numbers of errors and warnings."""
     width = shutil.get_terminal_size((100, 40)).columns
-    for line in _lines(findings, width, verbose=session.options.verbose):
+    for line in _format_findings(findings, width, verbose=session.options.verbose):
         echo(line)
 
     counts = {severity: sum(finding.severity is severity for finding in findings) for severity in Severity}
     if counts[Severity.OK] < len(findings):
         echo("\nFor more about a check: mesosctl explain ID")
 
-    host_count = len(_hosts(findings))
+    host_count = len(_list_affected_hosts(findings))
     word, colour = ("passed", "green") if have_passed(findings) else ("failed", "red")
     verdict = click.style(word, fg=colour, bold=True)
     totals = f"{plural(counts[Severity.ERROR], 'error')}, {plural(counts[Severity.WARNING], 'warning')}"
     echo(f"\ncheck {session.cluster.name}: {verdict}; {totals} on {plural(host_count, 'host')}")
 
 
-def _lines(findings: Sequence[Problem], width: int, *, verbose: bool) -> Iterator[str]:
+def _format_findings(findings: Sequence[Problem], width: int, *, verbose: bool) -> Iterator[str]:
     """Yield the lines for all findings, check by check, wrapped to `width`.
 
     A finding that is the same on several hosts is shown once. A passed check gets one line with its hosts, and its
     messages are shown only with `verbose`.
     """
     for check_id in CHECKS:
-        check_findings = [finding for finding in findings if check_of(finding) == check_id]
+        check_findings = [finding for finding in findings if get_check_id(finding) == check_id]
         passed = [finding for finding in check_findings if finding.severity is Severity.OK]
         # The proxy notes never fail, so their messages are all that they have to show.
         shows_passed_messages = verbose or check_id == "proxy-notes"
         if passed and not shows_passed_messages:
-            yield _line(Severity.OK, check_id, host_list(_hosts(passed), width - 27) or "the cluster")
+            yield _format_row(
+                Severity.OK, check_id, host_list(_list_affected_hosts(passed), width - 27) or "the cluster"
+            )
 
-        for finding in merged(check_findings):
+        for finding in merge_problems(check_findings):
             if finding.severity is Severity.OK and not shows_passed_messages:
                 continue
             where = host_list(finding.hosts, width // 2) or "the cluster"
-            yield from _wrapped(_line(finding.severity, check_id, f"{where}: "), finding.text, width)
+            yield from _wrap_after_prefix(_format_row(finding.severity, check_id, f"{where}: "), finding.text, width)
             for number, line in enumerate(finding.fix.splitlines()):
-                yield from _wrapped(" " * 25 + ("  " if number else "→ "), line, width)
+                yield from _wrap_after_prefix(" " * 25 + ("  " if number else "→ "), line, width)
 
 
-def _line(severity: Severity, check_id: str, text: str) -> str:
+def _format_row(severity: Severity, check_id: str, text: str) -> str:
     return f"{click.style(f'{severity:<8}', fg=COLOURS[severity])} {check_id:<15} {text}"
 
 
-def _wrapped(head: str, text: str, width: int) -> list[str]:
+def _wrap_after_prefix(head: str, text: str, width: int) -> list[str]:
     """Return `head` followed by `text`, wrapped to `width` with a hanging indent. `head` may contain colour codes."""
     indent = " " * 27
     head_width = len(click.unstyle(head))

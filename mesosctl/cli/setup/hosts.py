@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from mesosctl.cli.common import dry_run_option, inventory_option, limit_option, output_option, table, yes_option
+from mesosctl.cli.common import dry_run_option, inventory_option, limit_option, output_option, print_table, yes_option
 from mesosctl.cli.screen import echo, render, text_hidden_by
 from mesosctl.engine.limit import parse
 from mesosctl.errors import ExitCode
@@ -40,14 +40,16 @@ def list_(inventory: Path, limit: tuple[str, ...], output: str) -> None:
     No host is contacted. Keys come from the inventory, `hosts trust`, ~/.ssh/known_hosts or
     /etc/ssh/ssh_known_hosts; the first source that knows a host is used.
     """
-    from mesosctl.transport.host_key_scan import listed
+    from mesosctl.transport.host_key_scan import list_stored_keys
 
     cluster = load_inventory(inventory, require_secrets=False)
-    findings = listed(cluster, parse(limit, cluster).hosts)
-    render(findings, output, text=_show_stored, document=lambda findings: list(map(_document, findings)))
+    findings = list_stored_keys(cluster, parse(limit, cluster).hosts)
+    render(
+        findings, output, text=_print_stored_keys, document=lambda findings: list(map(_make_server_document, findings))
+    )
 
 
-def _show_stored(findings: Sequence[HostKeyScan]) -> None:
+def _print_stored_keys(findings: Sequence[HostKeyScan]) -> None:
     """Print a table with a row for each stored key, and one for each server that has none."""
     rows = []
     for finding in findings:
@@ -55,7 +57,7 @@ def _show_stored(findings: Sequence[HostKeyScan]) -> None:
         rows += [(*place, key.type, key.fingerprint, key.source) for key in finding.stored]
         if not finding.stored:
             rows.append((*place, "-", "-", "unknown"))
-    table([("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "FROM"), *rows], fold=3)
+    print_table([("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "FROM"), *rows], fold=3)
 
 
 @hosts.command()
@@ -98,15 +100,19 @@ def trust(
     plan = plan_trust(cluster, parse(limit, cluster).hosts, replace=replace, expect=expect)
 
     with text_hidden_by(output):
-        fingerprints.show(plan)
+        fingerprints.show_keys(plan)
         if dry_run:
-            render(plan, output, document=lambda plan: [_document(decision.server) for decision in plan.decisions])
+            render(
+                plan,
+                output,
+                document=lambda plan: [_make_server_document(decision.server) for decision in plan.decisions],
+            )
             return ExitCode.CHANGES_PENDING if plan.to_store else ExitCode.OK
         if plan.unconfirmed and not yes:
-            fingerprints.confirm(plan)
+            fingerprints.confirm_keys(plan)
 
     plan.apply()
-    render(plan, output, text=partial(_show_added, cluster.state_dir / "known_hosts"), document=_trust_document)
+    render(plan, output, text=partial(_show_added, cluster.state_dir / "known_hosts"), document=_make_trust_document)
     return ExitCode.OK if plan.trusts_all else ExitCode.FAILED
 
 
@@ -115,11 +121,11 @@ def _show_added(file: Path, plan: TrustPlan) -> None:
         echo(f"stored {len(plan.added)} in {file}")
 
 
-def _trust_document(plan: TrustPlan) -> list[dict[str, Any]]:
-    return [_document(decision.server) | {"trusted": decision.is_trusted} for decision in plan.decisions]
+def _make_trust_document(plan: TrustPlan) -> list[dict[str, Any]]:
+    return [_make_server_document(decision.server) | {"trusted": decision.is_trusted} for decision in plan.decisions]
 
 
-def _document(finding: HostKeyScan) -> dict[str, Any]:
+def _make_server_document(finding: HostKeyScan) -> dict[str, Any]:
     """Return the JSON object for one server: its address, the key that it presented, its stored keys, and any error."""
     document: dict[str, Any] = {
         "host": finding.host,

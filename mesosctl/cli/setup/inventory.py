@@ -32,19 +32,21 @@ if TYPE_CHECKING:
 _VALUE_WIDTH = 32
 
 
-def _role_option(role: str, *names: str, help: str) -> Callable[[Function], Function]:
+def _make_role_option(role: str, *names: str, help: str) -> Callable[[Function], Function]:
     """Return the decorator for an option of `init`, such as --masters, that lists the hosts of one role."""
     return click.option(*names, role, metavar="HOST,...", multiple=True, help=help)
 
 
 @click.command(short_help="Write a commented inventory for the given hosts.")
 @click.argument("hosts", metavar="[HOST]...", nargs=-1)
-@_role_option("master", "--masters", help="The hosts of the masters. Default: the first three.")
-@_role_option("agent", "--agents", "--slaves", help="The agents, in addition to every HOST without another role.")
-@_role_option("zookeeper", "--zookeepers", help="The hosts of ZooKeeper. Default: the masters.")
-@_role_option("marathon", "--marathons", help="The hosts of Marathon. Default: the masters.")
-@_role_option("ingress", "--ingress", help="The hosts of the ingress. Default: the first two, none with --masters.")
-@_role_option("monitoring", "--monitoring", help="The hosts of Prometheus and Alertmanager.")
+@_make_role_option("master", "--masters", help="The hosts of the masters. Default: the first three.")
+@_make_role_option("agent", "--agents", "--slaves", help="The agents, in addition to every HOST without another role.")
+@_make_role_option("zookeeper", "--zookeepers", help="The hosts of ZooKeeper. Default: the masters.")
+@_make_role_option("marathon", "--marathons", help="The hosts of Marathon. Default: the masters.")
+@_make_role_option(
+    "ingress", "--ingress", help="The hosts of the ingress. Default: the first two, none with --masters."
+)
+@_make_role_option("monitoring", "--monitoring", help="The hosts of Prometheus and Alertmanager.")
 @click.option("--name", default="mesos", show_default=True, help="Name of the cluster.")
 @click.option(
     "-o",
@@ -104,7 +106,7 @@ def init(
     With --from, the hosts already run a cluster that was set up without mesosctl. They are read over SSH and not
     changed. The inventory describes what they run, so that mesosctl can take the cluster over.
     """
-    from mesosctl.inventory.initial import initial, refuse_existing, with_roles, write_new
+    from mesosctl.inventory.initial import generate_inventory, parse_hosts_and_roles, refuse_existing, write_new
     from mesosctl.model import Role
 
     hosts_by_role = {role: by_role[role] for role in Role if by_role.get(role)}
@@ -132,8 +134,8 @@ def init(
 
     if ask_login or ask_sudo:
         raise UsageError("a password is only needed with --from; otherwise no host is contacted")
-    given_hosts, roles = with_roles(hosts, hosts_by_role)
-    text = initial(name, given_hosts, secure=not is_open, key_file=key_file, domains=domains, listed=roles)
+    given_hosts, roles = parse_hosts_and_roles(hosts, hosts_by_role)
+    text = generate_inventory(name, given_hosts, secure=not is_open, key_file=key_file, domains=domains, listed=roles)
 
     if output == "-":
         echo(text, nl=False)
@@ -170,8 +172,13 @@ def validate(inventory: Path, no_secrets: bool, effective: bool, output: str) ->
     from mesosctl.inventory.load import read
 
     loaded = read(inventory, require_secrets=not no_secrets, require_logins=not no_secrets)
-    settings = _effective_settings(loaded) if effective else None
-    render(loaded, output, text=partial(_show, inventory, settings), document=partial(_document, inventory, settings))
+    settings = _list_effective_settings(loaded) if effective else None
+    render(
+        loaded,
+        output,
+        text=partial(_print_validation, inventory, settings),
+        document=partial(_make_validation_document, inventory, settings),
+    )
     return ExitCode.INVALID_INVENTORY if loaded.errors else ExitCode.OK
 
 
@@ -212,17 +219,17 @@ def inventory(inventory: Path, ansible: bool, name: str | None) -> None:
             host = cluster.host(name)
         except KeyError:
             raise UsageError(f"the inventory has no host {name}") from None
-        render(host, "json", document=ansible_inventory.variables)
+        render(host, "json", document=ansible_inventory.build_host_variables)
         return
 
     ansible_inventory.write_known_hosts()
     render(ansible_inventory, "json", document=AnsibleInventory.document)
 
 
-def _effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
-    from mesosctl.inventory.effective import effective_settings
+def _list_effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
+    from mesosctl.inventory.effective import list_effective_settings
 
-    return effective_settings(loaded.cluster, loaded.lines) if loaded.cluster else []
+    return list_effective_settings(loaded.cluster, loaded.lines) if loaded.cluster else []
 
 
 def _collect_notes(loaded: Loaded, *, lists_settings: bool) -> list[str]:
@@ -230,12 +237,12 @@ def _collect_notes(loaded: Loaded, *, lists_settings: bool) -> list[str]:
 
     If the settings are listed too, a note may say which edition of the defaults was assumed for them.
     """
-    from mesosctl.model.origins import notes
+    from mesosctl.model.origins import describe_left_out
 
     if not loaded.cluster:
         return []
 
-    sentences = notes(loaded.cluster.origins.left_out)
+    sentences = describe_left_out(loaded.cluster.origins.left_out)
     if lists_settings:
         from mesosctl.inventory.edition_choice import describe_assumption
 
@@ -251,7 +258,7 @@ def _print_settings(settings: Sequence[EffectiveSetting]) -> None:
         echo(f"{setting.key + ':':<{key_width + 1}} {setting.text:<{_VALUE_WIDTH}}  {origin}")
 
 
-def _summary(inventory: Path, loaded: Loaded) -> str:
+def _format_summary(inventory: Path, loaded: Loaded) -> str:
     """Return the last line of `validate`: whether the inventory is valid, and how many errors and warnings it has."""
     counts = ", ".join(
         f"{len(problems)} {word}{'' if len(problems) == 1 else 's'}"
@@ -265,16 +272,16 @@ def _summary(inventory: Path, loaded: Loaded) -> str:
     return f"{valid}; {counts}" if counts else valid
 
 
-def _show(inventory: Path, settings: Sequence[EffectiveSetting] | None, loaded: Loaded) -> None:
+def _print_validation(inventory: Path, settings: Sequence[EffectiveSetting] | None, loaded: Loaded) -> None:
     for problem in loaded.problems:
         echo(str(problem), err=True)
     for note in _collect_notes(loaded, lists_settings=settings is not None):
         echo(f"note: {note}", err=True)
     _print_settings(settings or ())
-    echo(_summary(inventory, loaded), err=bool(loaded.errors))
+    echo(_format_summary(inventory, loaded), err=bool(loaded.errors))
 
 
-def _document(inventory: Path, settings: Sequence[EffectiveSetting] | None, loaded: Loaded) -> Fields:
+def _make_validation_document(inventory: Path, settings: Sequence[EffectiveSetting] | None, loaded: Loaded) -> Fields:
     """Return the JSON or YAML output of `validate`. `settings` is None unless --effective was given."""
     cluster = loaded.cluster
     result: dict[str, object] = {

@@ -23,7 +23,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.cluster_view import ReportView, final_report
+from mesosctl.cli.cluster_view import ReportView, get_final_report
 from mesosctl.cli.common import (
     RunOptions,
     accept_option,
@@ -33,13 +33,13 @@ from mesosctl.cli.common import (
     remember_inventory,
     run_options,
 )
-from mesosctl.cli.output.summary import exit_code, failures_document
+from mesosctl.cli.output.summary import build_failures_document, choose_exit_code
 from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.inspection.proxy import proxy_processes, proxy_routes
-from mesosctl.inspection.proxy.proxy_review import RoutesReview, SettingsReview, checked_url
+from mesosctl.inspection.proxy.proxy_review import RoutesReview, SettingsReview, normalize_test_url
 from mesosctl.inspection.proxy.proxy_routes import Route, Way
 from mesosctl.inspection.proxy.proxy_settings import ToolSetting
 from mesosctl.model import Cluster
@@ -61,7 +61,7 @@ def proxy() -> None:
     """
 
 
-def _url_or_inventory(ctx: click.Context, param: click.Parameter, value: str | None) -> str | None:
+def _parse_url_or_inventory(ctx: click.Context, param: click.Parameter, value: str | None) -> str | None:
     """Return the first argument of `proxy set` if it is a URL. Otherwise take it as the inventory and return None.
 
     Both arguments are optional, so a single argument may be either of them.
@@ -73,7 +73,7 @@ def _url_or_inventory(ctx: click.Context, param: click.Parameter, value: str | N
 
 
 @proxy.command("set")
-@click.argument("url", required=False, callback=_url_or_inventory)
+@click.argument("url", required=False, callback=_parse_url_or_inventory)
 @inventory_option
 @change_options
 @accept_option
@@ -125,7 +125,7 @@ class ProxyView(ReportView[Plan, Outcome]):
     needs_operator = False
 
     def show_advice(self, plan: Plan, outcome: Outcome | None, code: ExitCode) -> None:
-        report = final_report(plan, outcome)
+        report = get_final_report(plan, outcome)
         if not (report and report.failures):
             return
 
@@ -153,19 +153,19 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
         review,
         options.output,
         text=partial(_show_settings, session.cluster, run.report),
-        document=lambda review: _document(run.report, hosts=review.settings, overrides=review.overrides),
+        document=lambda review: _make_document(run.report, hosts=review.settings, overrides=review.overrides),
     )
-    return exit_code(run.report) or (ExitCode.OK if review.has_passed else ExitCode.FAILED)
+    return choose_exit_code(run.report) or (ExitCode.OK if review.has_passed else ExitCode.FAILED)
 
 
 def _show_settings(cluster: Cluster, report: Report, review: SettingsReview) -> None:
     """Print the text output of `proxy show`: the settings, the apps to restart, overriding files and failed hosts."""
-    for line in _settings(review.settings, shutil.get_terminal_size((100, 40)).columns):
+    for line in _format_settings(review.settings, shutil.get_terminal_size((100, 40)).columns):
         echo(line)
     if review.settings and not any(review.settings.values()):
         echo("no proxy is declared or set")
-    if apps := proxy_processes.outdated_apps_of(cluster, review.agents.values()):
-        echo(click.style(proxy_processes.restart_advice(apps), fg="yellow"))
+    if apps := proxy_processes.connect_and_find_outdated_apps(cluster, review.agents.values()):
+        echo(click.style(proxy_processes.format_restart_advice(apps), fg="yellow"))
     _print_overrides(review.overrides)
     _print_failures(report)
 
@@ -183,19 +183,22 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
     settings, or a tool takes another route than declared although it could be configured to.
     """
     session = Session(inventory, options)
-    addresses = [checked_url(url) for url in urls] or proxy_routes.addresses(session.cluster)
+    addresses = [normalize_test_url(url) for url in urls] or proxy_routes.list_default_addresses(session.cluster)
     review = RoutesReview()
     with session.run("proxy test") as run:
         review.gather(run, addresses)
     render(
-        review, options.output, text=partial(_show_routes, run.report), document=partial(_routes_document, run.report)
+        review,
+        options.output,
+        text=partial(_show_routes, run.report),
+        document=partial(_make_routes_document, run.report),
     )
-    return exit_code(run.report) or (ExitCode.OK if review.has_passed else ExitCode.FAILED)
+    return choose_exit_code(run.report) or (ExitCode.OK if review.has_passed else ExitCode.FAILED)
 
 
 def _show_routes(report: Report, review: RoutesReview) -> None:
     """Print the text output of `proxy test`: the route tables, the login trials, overriding files and failed hosts."""
-    for line in _tables(review.tools_and_routes):
+    for line in _format_route_tables(review.tools_and_routes):
         echo(line)
     for hosts, trial in group_by_finding(review.trials):
         _print_finding(hosts, trial, TRIAL_COLOURS.get(trial.result, "yellow"))
@@ -203,11 +206,11 @@ def _show_routes(report: Report, review: RoutesReview) -> None:
     _print_failures(report)
 
 
-def _routes_document(report: Report, review: RoutesReview) -> Fields:
-    return _document(report, hosts=review.routes, trials=review.trials, overrides=review.overrides)
+def _make_routes_document(report: Report, review: RoutesReview) -> Fields:
+    return _make_document(report, hosts=review.routes, trials=review.trials, overrides=review.overrides)
 
 
-def _document(
+def _make_document(
     report: Report, **parts: Mapping[str, Sequence[ToolSetting | Route | ProxyTrial | ProxyOverride]]
 ) -> Fields:
     """Return the JSON output of `show` or `test`. Each keyword argument becomes a field with a list for each host."""
@@ -215,7 +218,7 @@ def _document(
         key: {host: [asdict(item) for item in items] for host, items in by_host.items()}
         for key, by_host in parts.items()
     }
-    return {"cluster": report.cluster, **document, "failures": failures_document(report)}
+    return {"cluster": report.cluster, **document, "failures": build_failures_document(report)}
 
 
 def _print_overrides(by_host: Mapping[str, Sequence[ProxyOverride]]) -> None:
@@ -237,7 +240,7 @@ def _print_failures(report: Report) -> None:
                 echo(f"  → {host.failure.fix}", err=True)
 
 
-def _settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -> Iterator[str]:
+def _format_settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -> Iterator[str]:
     """Yield a block of lines for each tool, with the value of each of its settings.
 
     A value that several hosts share is shown once. If it differs from the inventory, the declared value follows it.
@@ -255,13 +258,13 @@ def _settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -> Itera
         for setting, hosts in values.items():
             where = "" if hosts == list(by_host) else f"{host_list(hosts, 40)}: "
             mark = "" if setting.as_declared else click.style("  not as declared", fg="red")
-            yield from _value(f"  {key:<22} ", f"{where}{setting.value or '-'}", width, mark)
+            yield from _wrap_value(f"  {key:<22} ", f"{where}{setting.value or '-'}", width, mark)
             if setting.value != setting.declared:
                 label = "after its next restart" if setting.waits_for_restart else "declared"
-                yield from _value(f"  {'':<22} ", f"{label}: {setting.declared or '-'}", width, "")
+                yield from _wrap_value(f"  {'':<22} ", f"{label}: {setting.declared or '-'}", width, "")
 
 
-def _value(head: str, value: str, width: int, mark: str) -> Iterator[str]:
+def _wrap_value(head: str, value: str, width: int, mark: str) -> Iterator[str]:
     """Yield `head`, then `value`, then `mark`, wrapped to `width`. Lines break after commas, `|` and spaces."""
     room = max(width - len(head), 40)
     lines = [""]
@@ -275,7 +278,7 @@ def _value(head: str, value: str, width: int, mark: str) -> Iterator[str]:
     yield from (f"{'':<{len(head)}}{line}" for line in lines[1:])
 
 
-def _tables(routes_by_host: Mapping[str, tuple[frozenset[str], list[Route]]]) -> Iterator[str]:
+def _format_route_tables(routes_by_host: Mapping[str, tuple[frozenset[str], list[Route]]]) -> Iterator[str]:
     """Yield the lines of one table for each group of hosts that have the same tools and routes.
 
     `routes_by_host` maps each host to the names of its installed tools and to its routes.
@@ -287,28 +290,28 @@ def _tables(routes_by_host: Mapping[str, tuple[frozenset[str], list[Route]]]) ->
     probes = proxy_routes.list_probes()
     for (installed, group_routes), hosts in groups.items():
         yield click.style(host_list(hosts, 80), bold=True)
-        yield from _table(group_routes, [probe.name for probe in probes if probe.name in installed])
+        yield from _format_route_table(group_routes, [probe.name for probe in probes if probe.name in installed])
         absent = [probe.name for probe in probes if probe.is_reported_if_missing and probe.name not in installed]
         if absent:
             yield f"  not installed: {', '.join(absent)}"
         yield ""
 
 
-def _table(routes: Sequence[Route], tools: Sequence[str]) -> Iterator[str]:
+def _format_route_table(routes: Sequence[Route], tools: Sequence[str]) -> Iterator[str]:
     """Yield a table with a row for each address and a column for each tool, followed by its legend."""
     tested_addresses = {route.address for route in routes}
-    cells = {(route.tool, _row(route, tested_addresses)): route for route in routes}
+    cells = {(route.tool, _choose_row_address(route, tested_addresses)): route for route in routes}
     addresses = list(dict.fromkeys(address for _, address in cells))
     address_width = max(map(len, addresses), default=0) + 2
 
     yield f"  {'':<{address_width}}" + "".join(f"{tool:<9}" for tool in tools)
     for address in addresses:
-        row = (_cell(cells.get((tool, address))) for tool in tools)
+        row = (_format_cell(cells.get((tool, address))) for tool in tools)
         yield f"  {address:<{address_width}}{''.join(row)}".rstrip()
-    yield from _legend(routes)
+    yield from _format_legend(routes)
 
 
-def _legend(routes: Sequence[Route]) -> Iterator[str]:
+def _format_legend(routes: Sequence[Route]) -> Iterator[str]:
     """Yield the proxies that the routes use, and an explanation of each mark (`*`, `!`, `?`) in the table."""
     proxies = sorted({route.via for route in routes if route.via})
     if proxies:
@@ -322,7 +325,7 @@ def _legend(routes: Sequence[Route]) -> Iterator[str]:
         yield "  ? unknown: the Docker daemon is not running, or the host cannot isolate a tool from the network"
 
 
-def _row(route: Route, tested_addresses: Set[str]) -> str:
+def _choose_row_address(route: Route, tested_addresses: Set[str]) -> str:
     """Return the address of the row that shows this route.
 
     A git:// address shares the row of the matching http:// address, if that was tested too.
@@ -331,7 +334,7 @@ def _row(route: Route, tested_addresses: Set[str]) -> str:
     return http_address if http_address in tested_addresses else route.address
 
 
-def _cell(route: Route | None) -> str:
+def _format_cell(route: Route | None) -> str:
     """Return the coloured cell for a route. `!` marks a wrong route, and `*` one that the tool cannot avoid."""
     if route is None:
         return f"{'':<9}"

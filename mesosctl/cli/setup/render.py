@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import dry_run_option, inventory_option, output_option
-from mesosctl.cli.screen import Fields, echo, would
+from mesosctl.cli.screen import Fields, echo, show_would_change
 from mesosctl.cli.screen import render as render_result
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.edition_choice import describe_assumption
@@ -45,24 +45,26 @@ def render(directory: Path, inventory: Path, family: str, force: bool, dry_run: 
     cluster = resolve_cluster(load_inventory(inventory))
     trees = write_files(cluster, family, directory, force=force, dry_run=dry_run)
     if dry_run:
-        return would(f"write {trees.count} files for {plural(len(trees.by_host), 'host')} to {directory}", output)
-    _warn(cluster)
-    render_result(trees, output, text=_show, document=partial(_document, family))
+        return show_would_change(
+            f"write {trees.count} files for {plural(len(trees.by_host), 'host')} to {directory}", output
+        )
+    _print_warnings(cluster)
+    render_result(trees, output, text=_print_result, document=partial(_make_document, family))
     return ExitCode.OK
 
 
-def _show(trees: FileTrees) -> None:
+def _print_result(trees: FileTrees) -> None:
     echo(f"{trees.count} files for {plural(len(trees.by_host), 'host')} were written to {trees.directory}")
     if trees.shared:
         echo(f"large files that are the same on all hosts are in {trees.directory / SHARED}")
 
 
-def _document(family: str, trees: FileTrees) -> Fields:
+def _make_document(family: str, trees: FileTrees) -> Fields:
     paths = {host: [file.path for file in files] for host, files in trees.by_host.items()}
     return {"directory": str(trees.directory), "family": family, "files": paths, "shared": list(trees.shared)}
 
 
-def _warn(cluster: Cluster) -> None:
+def _print_warnings(cluster: Cluster) -> None:
     """Print caveats about the rendered files: assumed defaults, placeholder secrets, and doubtful proxy settings."""
     if note := describe_assumption(cluster):
         echo(f"note: {note}", err=True)

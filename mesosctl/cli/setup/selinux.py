@@ -14,13 +14,13 @@ import click
 
 from mesosctl.cli.cluster_view import ReportView
 from mesosctl.cli.common import RunOptions, change_options, inventory_only_option, inventory_option, run_options
-from mesosctl.cli.output.summary import exit_code, failures_document
+from mesosctl.cli.output.summary import build_failures_document, choose_exit_code
 from mesosctl.cli.screen import Fields, echo, render
 from mesosctl.cli.session import Session
 from mesosctl.engine.run import Run
 from mesosctl.errors import ExitCode
 from mesosctl.model import SelinuxMode
-from mesosctl.operations.setup.selinux import declaring, set_selinux
+from mesosctl.operations.setup.selinux import set_selinux, with_selinux_mode
 
 MODES = [mode.value for mode in SelinuxMode if mode is not SelinuxMode.UNMANAGED]
 
@@ -38,27 +38,27 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
     session = Session(inventory, options, uses_proxy=False)
     with session.run("selinux show") as run:
         run.gather()
-    render(run, options.output, text=_show_modes, document=_document)
-    return exit_code(run.report)
+    render(run, options.output, text=_show_modes, document=_make_document)
+    return choose_exit_code(run.report)
 
 
-def _modes(run: Run) -> dict[str, tuple[str, str]]:
+def _collect_modes(run: Run) -> dict[str, tuple[str, str]]:
     """Return each host's current SELinux mode, and the mode that it will have after a reboot."""
     return {name: (facts.selinux, facts.selinux_config or facts.selinux) for name, facts in run.facts.items()}
 
 
-def _document(run: Run) -> Fields:
+def _make_document(run: Run) -> Fields:
     return {
         "cluster": run.cluster.name,
         "declared": run.cluster.selinux.value,
-        "hosts": {name: {"now": now, "after_reboot": later} for name, (now, later) in _modes(run).items()},
-        "failures": failures_document(run.report),
+        "hosts": {name: {"now": now, "after_reboot": later} for name, (now, later) in _collect_modes(run).items()},
+        "failures": build_failures_document(run.report),
     }
 
 
 def _show_modes(run: Run) -> None:
     """Print a table with each host's modes or its failure, and then the mode that the inventory declares."""
-    modes, failures = _modes(run), run.report.failures
+    modes, failures = _collect_modes(run), run.report.failures
     width = max(4, *(len(host.name) for host in run.hosts)) + 2
     echo(f"{'HOST':<{width}}{'NOW':<12}AFTER A REBOOT")
     for name in (host.name for host in run.hosts):
@@ -93,5 +93,5 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
     if mode:
         # Bring the inventory up to date now. If that happened later, it would be read again and this mode be lost.
         session.catch_up(only_if_behind=True)
-        session.context = replace(session.context, cluster=declaring(session.cluster, target_mode))
+        session.context = replace(session.context, cluster=with_selinux_mode(session.cluster, target_mode))
     return session.perform(set_selinux(target_mode), ReportView(session, diff=diff), yes=yes, dry_run=dry_run)

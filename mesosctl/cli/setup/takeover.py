@@ -12,17 +12,17 @@ from pathlib import Path
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output import summary
 from mesosctl.cli.output.display import watch
-from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.output.summary import choose_exit_code
 from mesosctl.cli.screen import echo
 from mesosctl.cli.session import ask_passwords
 from mesosctl.errors import ExitCode
-from mesosctl.inventory.initial import GivenHost, expanded, refuse_existing, targets, write_new
+from mesosctl.inventory.initial import GivenHost, expand_ranges, parse_given_hosts, refuse_existing, write_new
 from mesosctl.inventory.load import load_inventory
 from mesosctl.support.text import host_list
 from mesosctl.takeover import cluster as takeover
 from mesosctl.takeover import inventory
 from mesosctl.takeover.draft import Draft
-from mesosctl.takeover.first_contact import provisional_cluster, store_keys, survey_hosts
+from mesosctl.takeover.first_contact import make_provisional_cluster, store_keys, survey_hosts
 
 
 def take_over(
@@ -36,22 +36,22 @@ def take_over(
     if output != "-":
         refuse_existing(path)
 
-    arguments = expanded(hosts)
-    given_hosts = targets(arguments)
-    cluster = provisional_cluster(name or "mesos", given_hosts, key_file, path)
+    arguments = expand_ranges(hosts)
+    given_hosts = parse_given_hosts(arguments)
+    cluster = make_provisional_cluster(name or "mesos", given_hosts, key_file, path)
     ask_passwords(options)
     with watch("init", [host.name for host in cluster.hosts], [], options, quiet=True) as listener:
         surveys, report = survey_hosts(cluster, listener)
     if report.failed or report.interrupted:
-        summary.show(report, options)
-        return exit_code(report)
+        summary.show_summary(report, options)
+        return choose_exit_code(report)
 
     surveyed_hosts = [
         takeover.Read(target, "=" in argument, surveys[target.name])
         for target, argument in zip(given_hosts, arguments, strict=True)
     ]
-    draft, unread_hosts = takeover.describe(surveyed_hosts, name, key_file)
-    text = inventory.text(draft, unread_hosts, path)
+    draft, unread_hosts = takeover.draft_inventory(surveyed_hosts, name, key_file)
+    text = inventory.format_draft(draft, unread_hosts, path)
     if output == "-":
         echo(text, nl=False)
         _show_findings(draft, unread_hosts, given_hosts, "")

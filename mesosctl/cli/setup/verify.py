@@ -27,7 +27,7 @@ from typing import Any
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, limit_option, output_option, parallel_option
-from mesosctl.cli.output.display import lively
+from mesosctl.cli.output.display import can_draw_live
 from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
@@ -43,7 +43,7 @@ from mesosctl.verify.results import (
     count_by_status,
     has_shipped_check_failed,
     have_passed,
-    outcomes_of,
+    list_outcomes,
 )
 
 MARKS = {
@@ -144,8 +144,8 @@ def verify(
     name = session.cluster.name
     if junit:
         write_junit(junit, name, findings, omissions)
-    show = partial(_show, name, omissions, verbose=options.verbose)
-    render(findings, options.output, text=show, document=partial(_document, name, omissions))
+    show = partial(_print_report, name, omissions, verbose=options.verbose)
+    render(findings, options.output, text=show, document=partial(_make_document, name, omissions))
     return ExitCode.OK if have_passed(findings) else ExitCode.FAILED
 
 
@@ -171,7 +171,7 @@ def _run_checks(
         length=len(hosts) + 1,
         label=f"verify {session.cluster.name}",
         file=sys.stderr,
-        hidden=not lively(sys.stderr),
+        hidden=not can_draw_live(sys.stderr),
     ) as progress:
         selection = Selection(hosts, role, words, folders)
         omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=record_finding)
@@ -182,22 +182,24 @@ def _run_checks(
     return sorted(findings, key=lambda finding: order.get(finding.host, len(order))), omissions
 
 
-def _document(cluster: str, omissions: Sequence[Omission], findings: Sequence[VerifyResult]) -> dict[str, object]:
+def _make_document(cluster: str, omissions: Sequence[Omission], findings: Sequence[VerifyResult]) -> dict[str, object]:
     return {
         "cluster": cluster,
         "ok": have_passed(findings),
         "counts": count_by_status(findings),
-        "promises": [asdict(check) for check in outcomes_of(findings)],
+        "promises": [asdict(check) for check in list_outcomes(findings)],
         "failures": {finding.host: asdict(finding.failure) for finding in findings if finding.failure},
         "not_checked": [{**asdict(omission), "hosts": list(omission.hosts)} for omission in omissions],
     }
 
 
-def _show(cluster: str, omissions: Sequence[Omission], findings: Sequence[VerifyResult], *, verbose: bool) -> None:
+def _print_report(
+    cluster: str, omissions: Sequence[Omission], findings: Sequence[VerifyResult], *, verbose: bool
+) -> None:
     """Print each host's failed checks (all checks with `verbose`), what was not checked, and the overall result."""
     width = max(len(finding.host) for finding in findings)
     for finding in findings:
-        _show_place(finding, width, verbose=verbose)
+        _print_finding(finding, width, verbose=verbose)
     _show_omissions(omissions)
 
     counts = count_by_status(findings)
@@ -227,7 +229,7 @@ def _show_omissions(omissions: Sequence[Omission]) -> None:
         echo(f"  {', '.join(chapters)}: {printable(reason)}")
 
 
-def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
+def _print_finding(finding: VerifyResult, width: int, *, verbose: bool) -> None:
     """Print the summary line of one host or of the cluster, and under it the failed checks, or all with `verbose`."""
     counts = count_by_status([finding])
     summary = f"{counts[PASSED]} of {counts[PASSED] + counts[FAILED]} checks passed"

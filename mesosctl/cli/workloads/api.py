@@ -18,11 +18,11 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import dry_run_option
-from mesosctl.cli.connection import announce, connection_options
-from mesosctl.cli.screen import echo, would
+from mesosctl.cli.connection import announce_cluster, connection_options
+from mesosctl.cli.screen import echo, show_would_change
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.apps.api_call import api_call, server_for
+from mesosctl.operations.apps.api_call import build_api_call, choose_server
 from mesosctl.support.text import printable
 
 
@@ -57,14 +57,14 @@ def api(
       mesosctl api /api/v1 -d '{"type": "GET_QUOTA"}'
       mesosctl api -X PUT /weights -d @weights.json
     """
-    call = api_call(path, method, None if data is None else _body(data), headers)
-    with closing(server_for(connection, call, to)) as server:
+    call = build_api_call(path, method, None if data is None else _read_request_body(data), headers)
+    with closing(choose_server(connection, call, to)) as server:
         if dry_run:
-            would(printable(f"send {call.method} {server.url}{call.target}"))
+            show_would_change(printable(f"send {call.method} {server.url}{call.target}"))
             return ExitCode.CHANGES_PENDING if call.changes else ExitCode.OK
 
         if call.changes:
-            announce(connection)
+            announce_cluster(connection)
         response = server.open(call.method, call.target, call.body, call.headers, None)
         if verbose:
             lines = (f"{name}: {value}" for name, value in response.getheaders())
@@ -74,7 +74,7 @@ def api(
                 err=True,
             )
 
-        _print(response, _pieces(response, server.url))
+        _print_body(response, _read_chunks(response, server.url))
 
     if response.status >= 300:
         fixes = {401: "check the login: --user NAME", 307: f"it redirects to {response.getheader('Location')}"}
@@ -83,7 +83,7 @@ def api(
     return ExitCode.OK
 
 
-def _body(data: str) -> bytes:
+def _read_request_body(data: str) -> bytes:
     """Return the bytes that --data stands for: standard input for `-`, a file for `@FILE`, or else the text itself."""
     if data in ("-", "@-"):
         return sys.stdin.buffer.read()
@@ -95,7 +95,7 @@ def _body(data: str) -> bytes:
         raise UsageError(f"cannot be read: {error.strerror}", where=data[1:], fix="correct --data") from None
 
 
-def _pieces(response: http.client.HTTPResponse, url: str) -> Iterator[bytes]:
+def _read_chunks(response: http.client.HTTPResponse, url: str) -> Iterator[bytes]:
     """Yield the body of a response as it arrives. Raises MesosctlError if the connection ends too early."""
     try:
         while chunk := response.read1(2**16):
@@ -106,7 +106,7 @@ def _pieces(response: http.client.HTTPResponse, url: str) -> Iterator[bytes]:
         raise MesosctlError("the connection was lost before the response was complete", where=url) from None
 
 
-def _print(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> None:
+def _print_body(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> None:
     """Print the body of a response as it arrives.
 
     A pipe or file gets the bytes unchanged. On a terminal, JSON is indented, control characters are made harmless, and
@@ -124,7 +124,7 @@ def _print(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> None:
 
     decoder, last_character = codecs.getincrementaldecoder("utf-8")("replace"), "\n"
     if response.headers.get_content_subtype() == "json":
-        chunks = _indented(chunks)
+        chunks = _indent_json(chunks)
     for text in map(decoder.decode, chunks):
         echo(printable(text), nl=False)
         last_character = text[-1:] or last_character
@@ -132,7 +132,7 @@ def _print(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> None:
         echo()
 
 
-def _indented(chunks: Iterator[bytes]) -> Iterator[bytes]:
+def _indent_json(chunks: Iterator[bytes]) -> Iterator[bytes]:
     """Yield the body indented if it is one JSON object or array, and otherwise yield its chunks unchanged."""
     body = next(chunks, b"")
     # The master's endless event stream has the same content type, but it begins with a number.

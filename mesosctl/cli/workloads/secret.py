@@ -15,12 +15,12 @@ import click
 
 from mesosctl.cli.common import dry_run_option, needless_yes_option, yes_option
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.envelope import conclude, documented
+from mesosctl.cli.envelope import conclude, with_output_document
 from mesosctl.cli.output import secrets as views
 from mesosctl.cli.perform import perform_on_marathon
 from mesosctl.cli.questions import ask_secret
 from mesosctl.cli.screen import echo
-from mesosctl.definitions.secret_values import checked_name, read_value
+from mesosctl.definitions.secret_values import read_value, validate_secret_name
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.secrets import list_secrets
@@ -37,7 +37,7 @@ def secret() -> None:
 
 
 @secret.command("set", short_help="Store a secret from standard input.", context_settings={"allow_extra_args": True})
-@documented("secret set")
+@with_output_document("secret set")
 @click.argument("name")
 @click.option("--raw", is_flag=True, help="Store the input byte for byte, even if it is empty.")
 @click.option("--force", is_flag=True, help="Replace a value that Marathon cannot decrypt.")
@@ -55,8 +55,8 @@ def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterCo
     if click.get_current_context().args:
         raise UsageError("the value cannot be an argument, which other users can see", fix="pipe it to this command")
 
-    name = checked_name(name)
-    value = functools.cache(lambda: _value(name, raw=raw))
+    name = validate_secret_name(name)
+    value = functools.cache(lambda: _read_secret_value(name, raw=raw))
     if not sys.stdin.isatty():
         # Read piped input now, so that a dry run validates it too. A prompt appears only once the value is needed.
         value()
@@ -64,47 +64,49 @@ def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterCo
     return perform_on_marathon(operation, views.SetSecretView(connection, name), connection, dry_run=dry_run)
 
 
-def _value(name: str, *, raw: bool) -> bytes:
+def _read_secret_value(name: str, *, raw: bool) -> bytes:
     """Read the value from a prompt on a terminal, or else from standard input, and print any warnings about it."""
-    source = io.BytesIO(_prompt(name).encode()) if sys.stdin.isatty() else sys.stdin.buffer
+    source = io.BytesIO(_prompt_for_value(name).encode()) if sys.stdin.isatty() else sys.stdin.buffer
     value = read_value(source, raw=raw)
     for warning in value.warnings:
         echo(f"warning: {warning}", escape=True, err=True)
     return value.data
 
 
-def _prompt(name: str) -> str:
+def _prompt_for_value(name: str) -> str:
     """Ask for the value with hidden input. It is asked twice, because a stored value cannot be checked for typos."""
     return ask_secret(f"value of {name}", detail="(one line)", twice=True, fix="pipe it to this command")
 
 
 @secret.command("list", short_help="List the secrets, and the apps that use them.")
-@documented("secret list")
+@with_output_document("secret list")
 @connection_options
 def list_(connection: ClusterConnection) -> ExitCode:
     """List the secrets, and the apps that use them. Exits with 1 if Marathon cannot decrypt one."""
     secrets = list_secrets(connection)
     views.show_secrets(secrets, connection.name)
     code = ExitCode.FAILED if any(secret.problem for secret in secrets) else ExitCode.OK
-    return conclude(code, lambda: {"cluster": connection.name, "secrets": list(map(views.secret_document, secrets))})
+    return conclude(
+        code, lambda: {"cluster": connection.name, "secrets": list(map(views.build_secret_document, secrets))}
+    )
 
 
 @secret.command(short_help="Return a secret to its previous value.")
-@documented("secret rollback")
+@with_output_document("secret rollback")
 @click.argument("name")
 @dry_run_option
 @connection_options
 @needless_yes_option
 def rollback(name: str, dry_run: bool, connection: ClusterConnection) -> ExitCode:
     """Return a secret to its previous value. The value that it had becomes the previous one."""
-    name = checked_name(name)
+    name = validate_secret_name(name)
     return perform_on_marathon(
         RollBackSecret(name=name), views.SecretRollbackView(connection, name), connection, dry_run=dry_run
     )
 
 
 @secret.command(short_help="Remove a secret that nothing uses.")
-@documented("secret remove")
+@with_output_document("secret remove")
 @click.argument("name")
 @click.option("--force", is_flag=True, help="Remove it although it is in use. New tasks will wait for it.")
 @dry_run_option
@@ -112,7 +114,7 @@ def rollback(name: str, dry_run: bool, connection: ClusterConnection) -> ExitCod
 @connection_options
 def remove(name: str, force: bool, dry_run: bool, yes: bool, connection: ClusterConnection) -> ExitCode:
     """Remove a secret that nothing uses, with its previous value. Only a backup brings it back."""
-    name = checked_name(name)
+    name = validate_secret_name(name)
     operation = RemoveSecret(name=name, force=force)
     return perform_on_marathon(
         operation, views.SecretRemovalView(connection, name), connection, dry_run=dry_run, yes=yes

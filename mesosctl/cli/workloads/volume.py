@@ -22,25 +22,25 @@ from mesosctl.cli.common import (
     limit_option,
     no_local_copy_option,
     no_stop_option,
+    print_table,
     run_options_without,
-    table,
     treat_termination_as_interrupt,
     yes_option,
 )
-from mesosctl.cli.connection import connection_options, host_session
-from mesosctl.cli.envelope import conclude, documented, reporting_errors
+from mesosctl.cli.connection import connection_options, open_host_session
+from mesosctl.cli.envelope import conclude, reporting_errors, with_output_document
 from mesosctl.cli.output.tasks_and_volumes import (
-    deleted_entry_document,
-    holdings_document,
-    used,
+    build_deleted_entry_document,
+    build_holdings_document,
+    format_used_size,
 )
-from mesosctl.cli.output.transfer import meter
+from mesosctl.cli.output.transfer import show_transfer_progress
 from mesosctl.cli.screen import Fields, echo, screen, text_aside
 from mesosctl.cli.workloads.volume_views import PurgeView, VolumeExportView, VolumeImportView, VolumeRestoreView
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import absolute
-from mesosctl.inspection.apps.volumes import Spare, spares_among, volumes_of
+from mesosctl.inspection.apps.volumes import Spare, fetch_volumes, find_spares
 from mesosctl.operations.storage.volume_file import TarSource, TarTarget
 from mesosctl.operations.storage.volume_transfer import (
     ExportVolume,
@@ -52,7 +52,7 @@ from mesosctl.operations.storage.volumes import (
     RestoreVolume,
     require_reports,
 )
-from mesosctl.support.text import duration, host_list, printable
+from mesosctl.support.text import format_duration, host_list, printable
 from mesosctl.transport import server_time
 
 if TYPE_CHECKING:
@@ -71,27 +71,27 @@ def volume() -> None:
 
 
 @volume.command("list")
-@documented("volume list")
+@with_output_document("volume list")
 @click.argument("app", required=False)
 @limit_option
 @connection_options
 def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection) -> ExitCode:
     """List the live and trashed volumes of all apps and pods, or of APP."""
-    session = host_session(connection, RunOptions(limit=limit), needs_ssh=False)
-    holdings = volumes_of(connection, session.limit.hosts, app)
-    spares = spares_among(connection, holdings)
+    session = open_host_session(connection, RunOptions(limit=limit), needs_ssh=False)
+    holdings = fetch_volumes(connection, session.limit.hosts, app)
+    spares = find_spares(connection, holdings)
     deleted_early = [entry for agent in holdings for entry in agent.deleted_early]
     fields: Fields = {
         "cluster": session.cluster.name,
-        **holdings_document(holdings),
+        **build_holdings_document(holdings),
         "spares": list(spares),
-        "deleted_early": [deleted_entry_document(entry) for entry in deleted_early],
+        "deleted_early": [build_deleted_entry_document(entry) for entry in deleted_early],
     }
 
     volumes = [volume for agent in holdings for volume in (*agent.volumes, *agent.trash)]
     if volumes:
-        rows = [_row(volume, spares.get(volume.id)) for volume in volumes]
-        table([("HOST", "APP", "VOLUME", "STATE", "ID", "USED", "SIZE", "AGE", "PATH"), *rows])
+        rows = [_format_volume_row(volume, spares.get(volume.id)) for volume in volumes]
+        print_table([("HOST", "APP", "VOLUME", "STATE", "ID", "USED", "SIZE", "AGE", "PATH"), *rows])
 
     if spares:
         echo("A move is not finished. If its `remove` or `replace` has ended, run that again", err=True)
@@ -101,7 +101,7 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
         hosts = host_list(list(dict.fromkeys(full_hosts)), 60)
         echo(f"{hosts}: a disk is so full that its trash may be deleted at any time; see mesosctl doctor", err=True)
     for entry in deleted_early:
-        echo(_loss(entry), err=True)
+        echo(_describe_early_deletion(entry), err=True)
 
     with reporting_errors(lambda: fields):
         require_reports(holdings)
@@ -110,31 +110,31 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
     return conclude(ExitCode.OK, lambda: fields)
 
 
-def _loss(entry: DeletedEntry) -> str:
+def _describe_early_deletion(entry: DeletedEntry) -> str:
     """Return the warning about a trashed volume that was deleted before its time, because its disk was too full."""
-    age = duration(server_time.now() - entry.deleted)
+    age = format_duration(server_time.now() - entry.deleted)
     what = f"trashed volume {entry.entry} on {entry.host}"
     return printable(f"{entry.app or entry.id}: {what} was deleted early, {age} ago, because its disk was too full")
 
 
-def _row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:
+def _format_volume_row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:
     """Return a volume's row for the table of `volume list`. `!` marks a volume that uses more than its size."""
     now = server_time.now()
     if volume.expires:
-        state = f"{'waiting for its app' if volume.claim else 'trashed'}, {duration(volume.expires - now)} left"
+        state = f"{'waiting for its app' if volume.claim else 'trashed'}, {format_duration(volume.expires - now)} left"
     elif spare:
         state = spare
     else:
         state = "in use" if volume.used_by else "live"
 
     names = (volume.host, volume.app or "-", volume.container_path or "-")
-    age = duration(now - volume.since) if volume.since else "?"
-    usage = f"{used(volume)}!" if volume.is_over_size else used(volume)
+    age = format_duration(now - volume.since) if volume.since else "?"
+    usage = f"{format_used_size(volume)}!" if volume.is_over_size else format_used_size(volume)
     return (*names, state, volume.entry or "-", usage, f"{volume.megabytes:.0f} MB", age, volume.path)
 
 
 @volume.command(short_help="Save a volume as a tar file.")
-@documented("volume export")
+@with_output_document("volume export")
 @click.argument("owner", metavar="APP|ID")
 @click.argument("file", type=click.Path(dir_okay=False, allow_dash=True, readable=False))
 @volume_option
@@ -161,21 +161,21 @@ def export(
     copied on its host, or for the whole export if the disk lacks ample room. It then returns to its previous state,
     whatever happens. Needs SSH to the volume's host.
     """
-    target = TarTarget("standard output", _binary_output()) if file == "-" else TarTarget(file)
+    target = TarTarget("standard output", _get_binary_stdout()) if file == "-" else TarTarget(file)
     with text_aside() if target.stream else nullcontext():
         treat_termination_as_interrupt()
-        session = host_session(connection, options, uses_proxy=False)
+        session = open_host_session(connection, options, uses_proxy=False)
         operation = ExportVolume(
             choice=VolumeChoice(owner, name),
             target=target,
             stops=not no_stop,
             copies_locally=not no_local_copy,
-            meter=meter,
+            meter=show_transfer_progress,
         )
         return session.perform(operation, VolumeExportView(session, file, target.name), yes=yes, dry_run=dry_run)
 
 
-def _binary_output() -> BinaryIO:
+def _get_binary_stdout() -> BinaryIO:
     """Return standard output for writing a tar file. Raises UsageError if it is a terminal, or is used by --output."""
     if screen.is_aside:
         raise UsageError("standard output cannot carry both the volume and a document", fix="give a file, or omit -o")
@@ -185,7 +185,7 @@ def _binary_output() -> BinaryIO:
 
 
 @volume.command("import", short_help="Fill a volume from a tar file.")
-@documented("volume import")
+@with_output_document("volume import")
 @click.argument("owner", metavar="APP|ID")
 @click.argument("file", type=click.File("rb"))
 @volume_option
@@ -207,13 +207,13 @@ def import_(
         raise UsageError("standard input is a terminal", fix="give a file, or use a pipe")
     source = TarSource("standard input" if is_piped else file.name, file)
     treat_termination_as_interrupt()
-    session = host_session(connection, options, uses_proxy=False)
-    operation = ImportVolume(choice=VolumeChoice(owner, name), source=source, meter=meter)
+    session = open_host_session(connection, options, uses_proxy=False)
+    operation = ImportVolume(choice=VolumeChoice(owner, name), source=source, meter=show_transfer_progress)
     return session.perform(operation, VolumeImportView(session, source.name), yes=yes, dry_run=dry_run)
 
 
 @volume.command(short_help="Put the data of a destroyed volume back into an app's volume.")
-@documented("volume restore")
+@with_output_document("volume restore")
 @click.argument("name", metavar="ID|APP")
 @click.option("--to", default="", metavar="APP", help="Another app or pod, or the persistence id of a volume.")
 @click.option("--replace", is_flag=True, help="Restore even if the volume is not empty; its contents go to the trash.")
@@ -237,13 +237,13 @@ def restore(
     Pass an ID from `mesosctl volume list`, or an APP that has one volume in the trash. Data stay on their host. If the
     app has no volume, its next one on that host starts with the data. If it has one, its task must be stopped.
     """
-    session = host_session(connection, options, needs_ssh=False)
+    session = open_host_session(connection, options, needs_ssh=False)
     operation = RestoreVolume(name=name, to=to, replace=replace, next_volume=next_volume)
     return session.perform(operation, VolumeRestoreView(session), yes=yes, dry_run=dry_run)
 
 
 @volume.command(short_help="Permanently delete volumes in the trash.")
-@documented("volume purge")
+@with_output_document("volume purge")
 @click.argument("names", metavar="[ID|APP]...", nargs=-1)
 @click.option("--all", "everything", is_flag=True, help="Empty the trash of all agents, or of those in --limit.")
 @dry_run_option
@@ -264,5 +264,5 @@ def purge(
     """
     if bool(names) == everything:
         raise UsageError("specify either the volumes to purge, or --all", fix="mesosctl volume list shows the trash")
-    session = host_session(connection, options, needs_ssh=False)
+    session = open_host_session(connection, options, needs_ssh=False)
     return session.perform(PurgeVolumes(names), PurgeView(session), yes=yes, dry_run=dry_run)

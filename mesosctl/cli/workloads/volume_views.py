@@ -11,17 +11,17 @@ from dataclasses import asdict, dataclass
 
 from mesosctl.cli.cluster_view import ClusterView
 from mesosctl.cli.output.tasks_and_volumes import (
-    byte_size,
-    deleted,
-    described,
-    endangered_document,
-    endangered_line,
-    to_trash,
-    used,
-    volume_document,
-    volume_line,
+    build_endangered_document,
+    build_volume_document,
+    describe_deletion,
+    describe_trash_fate,
+    describe_volume,
+    format_byte_size,
+    format_endangered_entry,
+    format_used_size,
+    format_volume_fate,
 )
-from mesosctl.cli.output.transfer import pause_length
+from mesosctl.cli.output.transfer import describe_pause_length
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.operations.base import Outcome
@@ -44,26 +44,26 @@ class VolumeExportView(ClusterView[ExportPlan, Transferred]):
     """The name of the destination in messages, such as "standard output"."""
 
     def show_plan(self, plan: ExportPlan, *, dry_run: bool) -> None:
-        echo(f"  {described(plan.volume)} will be written to {self.target}")
+        echo(f"  {describe_volume(plan.volume)} will be written to {self.target}")
         if plan.replaces:
             echo("  the existing file will be replaced")
         if plan.instance and not plan.instance.stopped:
-            echo(f"  its instance will be stopped {pause_length(plan.copies_locally)}")
+            echo(f"  its instance will be stopped {describe_pause_length(plan.copies_locally)}")
         if plan.is_live:
             echo("  its task will keep running, so the copy may be inconsistent")
 
     def show_outcome(self, plan: ExportPlan, outcome: Transferred) -> None:
-        echo(f"Exported {_size_and_checksum(outcome)}")
+        echo(f"Exported {_format_size_and_checksum(outcome)}")
 
     def document(self, plan: ExportPlan | None, outcome: Transferred | None) -> Fields:
         if not plan:
             return {}
         return {
-            "volumes": [volume_document(outcome.volume if outcome else plan.volume)],
+            "volumes": [build_volume_document(outcome.volume if outcome else plan.volume)],
             "file": self.file,
             "consistent": not plan.is_live,
             "pauses": list(map(asdict, outcome.pauses)) if outcome else [],
-            **_file_document(outcome),
+            **_make_file_fields(outcome),
         }
 
 
@@ -76,16 +76,16 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
 
     def show_plan(self, plan: ImportPlan, *, dry_run: bool) -> None:
         """Print which volume will be filled, what happens to its current contents, and whether its instance stops."""
-        into = described(plan.volume) if plan.volume else f"{plan.app}: a new volume"
+        into = describe_volume(plan.volume) if plan.volume else f"{plan.app}: a new volume"
         echo(f"  {into} will be filled from {self.source}")
         if plan.orphan:
-            echo(f"  it will stand in for the orphaned {described(plan.orphan)}, which will stay as it is")
+            echo(f"  it will stand in for the orphaned {describe_volume(plan.orphan)}, which will stay as it is")
         if plan.previous:
             echo(f"  its current contents will be set aside in\n    {printable(plan.previous)}")
         elif plan.volume and not plan.volume.empty:
-            echo(f"  its current contents {to_trash(plan.volume, incoming_bytes=plan.size)}")
+            echo(f"  its current contents {describe_trash_fate(plan.volume, incoming_bytes=plan.size)}")
         for endangered in plan.endangered:
-            echo(f"  {endangered_line(endangered)}")
+            echo(f"  {format_endangered_entry(endangered)}")
         if plan.instance and not plan.instance.stopped:
             echo("  its instance will be stopped until that is done")
 
@@ -99,19 +99,19 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
 
         is_suspended = plan.volume is None or (plan.instance is not None and plan.instance.suspended)
         next_step = f". Next: mesosctl app scale {plan.app} N" if is_suspended else ""
-        echo(f"Imported {_size_and_checksum(outcome)}{next_step}")
+        echo(f"Imported {_format_size_and_checksum(outcome)}{next_step}")
 
     def document(self, plan: ImportPlan | None, outcome: Transferred | None) -> Fields:
         if not plan:
             return {}
         volume = outcome.volume if outcome else plan.volume
         return {
-            "volumes": [volume_document(volume)] if volume else [],
+            "volumes": [build_volume_document(volume)] if volume else [],
             "file": self.source,
-            **_file_document(outcome),
+            **_make_file_fields(outcome),
             "verified": outcome.file.has_checksum if outcome else None,
             "disarmed": outcome.disarmed if outcome else None,
-            **endangered_document(plan.endangered),
+            **build_endangered_document(plan.endangered),
         }
 
 
@@ -125,11 +125,13 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
         """
         owner = plan.app or plan.claim
         if plan.volume:
-            echo(f"  {described(plan.entry)} will be moved to\n    {plan.volume.path}")
+            echo(f"  {describe_volume(plan.entry)} will be moved to\n    {plan.volume.path}")
             if not plan.volume.empty:
-                echo(f"  the current contents of that volume ({used(plan.volume)}) {to_trash(plan.volume)}")
+                echo(
+                    f"  the current contents of that volume ({format_used_size(plan.volume)}) {describe_trash_fate(plan.volume)}"
+                )
         elif plan.pending:
-            echo(f"  {described(plan.entry)} will become the next volume of {owner} on that disk")
+            echo(f"  {describe_volume(plan.entry)} will become the next volume of {owner} on that disk")
             if not plan.entry.trash_keeps():
                 echo(f"  until then it {TOO_FULL}")
             elif caveat := plan.entry.trash_caveat():
@@ -137,7 +139,7 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
 
         for entry in plan.unclaimed:
             fate = f"will stay in the trash{entry.trash_caveat()}" if entry.trash_keeps() else TOO_FULL
-            echo(f"  {described(entry)} will no longer wait for it, and {fate}")
+            echo(f"  {describe_volume(entry)} will no longer wait for it, and {fate}")
 
     def show_result(self, plan: VolumeRestoration, outcome: Outcome | None) -> None:
         if self.exit_code(plan, outcome) is ExitCode.CHANGES_PENDING:
@@ -152,8 +154,8 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
     def document(self, plan: VolumeRestoration | None, outcome: Outcome | None) -> Fields:
         if not plan:
             return {}
-        into = plan.volume and volume_document(plan.volume)
-        return {"volumes": [volume_document(plan.entry)], "into": into, "claim": plan.claim or None}
+        into = plan.volume and build_volume_document(plan.volume)
+        return {"volumes": [build_volume_document(plan.entry)], "into": into, "claim": plan.claim or None}
 
 
 class PurgeView(ClusterView[PurgePlan, Outcome]):
@@ -161,7 +163,7 @@ class PurgeView(ClusterView[PurgePlan, Outcome]):
 
     def show_plan(self, plan: PurgePlan, *, dry_run: bool) -> None:
         for entry in plan.entries:
-            echo(volume_line(entry, deleted()))
+            echo(format_volume_fate(entry, describe_deletion()))
 
     def show_outcome(self, plan: PurgePlan, outcome: Outcome) -> None:
         echo(f"Purged {plural(len(plan.entries), 'volume')}")
@@ -170,14 +172,14 @@ class PurgeView(ClusterView[PurgePlan, Outcome]):
         echo("The trash is empty")
 
     def document(self, plan: PurgePlan | None, outcome: Outcome | None) -> Fields:
-        return {"volumes": [volume_document(entry) for entry in plan.entries]} if plan else {}
+        return {"volumes": [build_volume_document(entry) for entry in plan.entries]} if plan else {}
 
 
-def _size_and_checksum(transferred: Transferred) -> str:
-    return f"{byte_size(transferred.file.size)} (SHA-256 {transferred.file.sha256})"
+def _format_size_and_checksum(transferred: Transferred) -> str:
+    return f"{format_byte_size(transferred.file.size)} (SHA-256 {transferred.file.sha256})"
 
 
-def _file_document(transferred: Transferred | None) -> Fields:
+def _make_file_fields(transferred: Transferred | None) -> Fields:
     if not transferred:
         return {"bytes": None, "sha256": None}
     return {"bytes": transferred.file.size, "sha256": transferred.file.sha256}

@@ -81,7 +81,7 @@ class AptRoot(PackageRoot):
                 fix="run this on a machine or in a container with Debian or Ubuntu",
             )
 
-        self._source, self._others = source or sources_list(system), others
+        self._source, self._others = source or make_sources_list(system), others
         self._archives = self._root / "var/cache/apt/archives"
         for path in ("etc/apt/apt.conf.d", "etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/lib/dpkg"):
             (self._root / path).mkdir(parents=True, exist_ok=True)
@@ -94,22 +94,22 @@ class AptRoot(PackageRoot):
             CONFIGURATION.format(
                 root=self._root,
                 architecture=ARCHITECTURES[system.architecture],
-                settings=settings or debian.inherited_settings(),
+                settings=settings or debian.read_download_settings(),
             )
         )
 
     def update(self) -> None:
         others = "".join(
-            f"deb [signed-by={self._key(repository)}] {repository.address}\n" for repository in self._others
+            f"deb [signed-by={self._download_key(repository)}] {repository.address}\n" for repository in self._others
         )
         (self._root / "etc/apt/sources.list").write_text(self._source + others)
         also = ", and the inventory's repositories and their keys" if others else ""
         fix = f"check the mirrors and the proxy of this machine's apt{also}, then run this again"
-        self._output([*APT, "update"], fix=fix)
+        self._run_checked([*APT, "update"], fix=fix)
 
-    def needed(self, packages: Sequence[str]) -> set[Download]:
+    def find_missing_downloads(self, packages: Sequence[str]) -> set[Download]:
         fix = "are these the right names for this release?"
-        output = self._output([*APT, "--print-uris", "install", *packages], fix=fix)
+        output = self._run_checked([*APT, "--print-uris", "install", *packages], fix=fix)
         matches = re.findall(r"^'[^']+' (\S+) (\d+)\b", output, re.MULTILINE)
         downloaded_sizes = {path.name: path.stat().st_size for path in self._archives.glob("*.deb")}
         return {Download(file, int(size)) for file, size in matches if downloaded_sizes.get(file) != int(size)}
@@ -117,7 +117,7 @@ class AptRoot(PackageRoot):
     def fetch(self, packages: Sequence[str], progress: Progress) -> None:
         self._download([*APT, "--download-only", "install", *packages], progress)
 
-    def index(self) -> dict[str, Path]:
+    def build_repository(self) -> dict[str, Path]:
         """Verify the downloaded .deb files, and write a `Packages` index that lists them.
 
         Returns the index and the packages by their file names in the bundle. A file whose SHA-256 differs from the
@@ -126,10 +126,10 @@ class AptRoot(PackageRoot):
         files: dict[str, Path] = {}
         entries = []
         paths = sorted(self._archives.glob("*.deb"))
-        records = self._records(paths)
+        records = self._read_package_records(paths)
 
         for path in paths:
-            record = records.get(_identity(path))
+            record = records.get(_parse_name_and_version(path))
             if not record:  # left from an interrupted run, and outdated by now
                 continue
 
@@ -149,12 +149,12 @@ class AptRoot(PackageRoot):
         index.write_text("\n".join(entries))
         return {index.name: index, **files}
 
-    def _records(self, paths: Sequence[Path]) -> dict[tuple[str, str], dict[str, str]]:
+    def _read_package_records(self, paths: Sequence[Path]) -> dict[tuple[str, str], dict[str, str]]:
         """Return the fields that the signed package lists have for these files, by package name and version.
 
         A version that the lists no longer contain is missing from the result.
         """
-        names = [f"{name}={version}" for name, version in map(_identity, paths)]
+        names = [f"{name}={version}" for name, version in map(_parse_name_and_version, paths)]
         result = self._run(["apt-cache", "show", *names])
         records = {}
         for stanza in result.stdout.split("\n\n"):
@@ -163,34 +163,34 @@ class AptRoot(PackageRoot):
                 records[record["Package"], record["Version"]] = record
         return records
 
-    def _key(self, repository: SignedRepository) -> Path:
+    def _download_key(self, repository: SignedRepository) -> Path:
         """Download a repository's signing key, and return its path.
 
         The file is named `.asc` or `.gpg`, because apt tells a text key from a binary one by the suffix.
         """
         path = self._root / f"{repository.name}.key"
         path.unlink(missing_ok=True)
-        self._output(
+        self._run_checked(
             ["/usr/lib/apt/apt-helper", "download-file", repository.key, str(path)],
             fix=f"check the address of the key, or set {repository.name}.gpg_key",
         )
         return path.replace(path.with_suffix(".asc" if b"PGP PUBLIC KEY BLOCK" in path.read_bytes() else ".gpg"))
 
-    def _downloads(self) -> Iterable[Path]:
+    def _list_download_files(self) -> Iterable[Path]:
         return [*self._archives.glob("*.deb"), *(self._archives / "partial").iterdir()]
 
-    def _reasons(self, output: str) -> Iterable[str]:
+    def _extract_error_lines(self, output: str) -> Iterable[str]:
         errors = re.findall(r"^(?:E|W): (.+)$|^( \S+ : .+)$", output, re.MULTILINE)
         return (message or unmet_dependency for message, unmet_dependency in errors)
 
 
-def _identity(path: Path) -> tuple[str, str]:
+def _parse_name_and_version(path: Path) -> tuple[str, str]:
     """Return the package name and version from the name of a .deb file that apt has downloaded."""
     name, version, _ = path.name.split("_")
     return name, unquote(version)
 
 
-def sources_list(system: TargetSystem) -> str:
+def make_sources_list(system: TargetSystem) -> str:
     """Return a sources.list with the distribution's own repositories, at the mirrors that this machine uses.
 
     Raises RefusedError if the distribution's signing keys are not installed on this machine.
@@ -204,7 +204,7 @@ def sources_list(system: TargetSystem) -> str:
             fix=f"apt-get install {PACKAGES_OF_KEYRINGS[distribution]}",
         )
 
-    archive, security = debian.mirrors(distribution)
+    archive, security = debian.find_mirrors(distribution)
     if distribution == "ubuntu" and system.architecture != "x86_64":
         archive = security = "http://ports.ubuntu.com/ubuntu-ports"
     suites = ((archive, ""), (archive, "-updates"), (security, "-security"))

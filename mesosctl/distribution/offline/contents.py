@@ -118,7 +118,7 @@ class FormatOnly(msgspec.Struct, frozen=True):
     format: int
 
 
-class Pieces(io.RawIOBase):
+class FileRanges(io.RawIOBase):
     """A read-only file whose content is several byte ranges of another file, joined together."""
 
     def __init__(self, path: Path, ranges: Sequence[tuple[int, int]]) -> None:
@@ -170,7 +170,7 @@ class OfflineBundle:
 
     def open(self, name: str) -> io.BufferedReader:
         """Open the content of a member for reading."""
-        return io.BufferedReader(Pieces(self.path, [(self.places[name][1], self.manifest.files[name].size)]))
+        return io.BufferedReader(FileRanges(self.path, [(self.places[name][1], self.manifest.files[name].size)]))
 
     def archive(self, names: Sequence[str]) -> io.BufferedReader:
         """Open a tar stream that contains only these members. It is read directly from the bundle."""
@@ -180,7 +180,7 @@ class OfflineBundle:
             # tar pads each member to whole blocks, so round up.
             blocks = -(-self.manifest.files[name].size // tarfile.BLOCKSIZE)
             ranges.append((header_offset, content_offset - header_offset + blocks * tarfile.BLOCKSIZE))
-        return io.BufferedReader(Pieces(self.path, ranges))
+        return io.BufferedReader(FileRanges(self.path, ranges))
 
     def system(self, os: str, architecture: str) -> TargetSystem | None:
         """Return the bundle's entry for this operating system and architecture, or None if it has none."""
@@ -195,10 +195,10 @@ class OfflineBundle:
         """
         for name in self.manifest.files if names is None else names:
             file = self.manifest.files[name]
-            with _readable(self.path), self.open(name) as content:
+            with _translate_read_errors(self.path), self.open(name) as content:
                 digest = hashlib.file_digest(content, "sha256").hexdigest()
             if digest != file.sha256:
-                raise _damaged(self.path, f"the SHA-256 of {name} is {digest}, not {file.sha256}")
+                raise _make_damage_error(self.path, f"the SHA-256 of {name} is {digest}, not {file.sha256}")
 
 
 def read(path: Path) -> OfflineBundle:
@@ -208,25 +208,25 @@ def read(path: Path) -> OfflineBundle:
     be read.
     """
     try:
-        with _readable(path), tarfile.open(path, "r:") as archive:
+        with _translate_read_errors(path), tarfile.open(path, "r:") as archive:
             first = archive.next()
             content = archive.extractfile(first) if first and first.name == MANIFEST else None
             if content is None:
                 raise RefusedError("is not a bundle", where=str(path), fix="create one with: mesosctl bundle create")
-            manifest = _manifest(content.read(), path)
+            manifest = _decode_manifest(content.read(), path)
             members = {member.name: member for member in archive}
     except tarfile.ReadError as error:
         what = f"it is truncated or is not a bundle ({error})"
-        raise _damaged(path, what) from None
+        raise _make_damage_error(path, what) from None
 
     for name, file in manifest.files.items():
         if name not in members or members[name].size != file.size:
-            raise _damaged(path, f"{name} is not complete")
+            raise _make_damage_error(path, f"{name} is not complete")
 
     return OfflineBundle(path, manifest, {name: (info.offset, info.offset_data) for name, info in members.items()})
 
 
-def _manifest(data: bytes, path: Path) -> BundleManifest:
+def _decode_manifest(data: bytes, path: Path) -> BundleManifest:
     """Parse the manifest of the bundle at `path`. Raises RefusedError if it is invalid or its format is unknown."""
     try:
         number = msgspec.json.decode(data, type=FormatOnly).format
@@ -238,15 +238,15 @@ def _manifest(data: bytes, path: Path) -> BundleManifest:
             )
         return msgspec.json.decode(data, type=BundleManifest)
     except msgspec.MsgspecError as error:
-        raise _damaged(path, f"its manifest cannot be read ({error})") from None
+        raise _make_damage_error(path, f"its manifest cannot be read ({error})") from None
 
 
-def _damaged(path: Path, what: str) -> RefusedError:
+def _make_damage_error(path: Path, what: str) -> RefusedError:
     return RefusedError(f"the bundle is damaged: {what}", where=str(path), fix="copy it again, or make another one")
 
 
 @contextmanager
-def _readable(path: Path) -> Iterator[None]:
+def _translate_read_errors(path: Path) -> Iterator[None]:
     """Turn an OSError from reading the bundle at `path` into a MesosctlError with advice."""
     try:
         yield
@@ -268,12 +268,12 @@ def write(path: Path, manifest: BundleManifest, files: Mapping[str, Path]) -> Of
             replacing(path) as target,
             tarfile.open(fileobj=target, mode="w", format=tarfile.PAX_FORMAT) as archive,
         ):
-            entries = {name: _file(source) for name, source in sorted(files.items())}
+            entries = {name: _measure_file(source) for name, source in sorted(files.items())}
             text = msgspec.json.format(msgspec.json.encode(msgspec.structs.replace(manifest, files=entries)))
-            archive.addfile(_member(MANIFEST, len(text)), io.BytesIO(text))
+            archive.addfile(_make_tar_header(MANIFEST, len(text)), io.BytesIO(text))
             for name, file in entries.items():
                 with files[name].open("rb") as content:
-                    archive.addfile(_member(name, file.size), content)
+                    archive.addfile(_make_tar_header(name, file.size), content)
     except OSError as error:
         raise MesosctlError(
             f"cannot be written: {error.strerror}", where=str(path), fix="choose another location with enough space"
@@ -281,12 +281,12 @@ def write(path: Path, manifest: BundleManifest, files: Mapping[str, Path]) -> Of
     return read(path)
 
 
-def _file(path: Path) -> BundledFile:
+def _measure_file(path: Path) -> BundledFile:
     with path.open("rb") as content:
         return BundledFile(path.stat().st_size, hashlib.file_digest(content, "sha256").hexdigest())
 
 
-def _member(name: str, size: int) -> tarfile.TarInfo:
+def _make_tar_header(name: str, size: int) -> tarfile.TarInfo:
     member = tarfile.TarInfo(name)
     member.size = size
     return member

@@ -33,7 +33,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Platform
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
-Tell = Callable[[str, int, int], None]
+ReportProgress = Callable[[str, int, int], None]
 """A progress callback. It gets what is being fetched, the bytes received so far, and the total (0 if unknown)."""
 
 
@@ -53,7 +53,7 @@ class BundleMaker:
     downloads: dict[str, set[Download]] = field(default_factory=dict)
     """The packages that remain to be downloaded for each system, by `TargetSystem.folder`."""
 
-    def prepare(self, tell: Tell) -> None:
+    def prepare(self, tell: ReportProgress) -> None:
         """Validate the options, update the package lists, and fill in `downloads`. Raises MesosctlError."""
         self._check_repo_files()
         images.check(tuple(self.images))
@@ -65,19 +65,19 @@ class BundleMaker:
 
         for system in self.systems:
             tell(f"package lists of {system.name}", 0, 0)
-            root = self._roots[system.folder] = self._root(system)
+            root = self._roots[system.folder] = self._create_package_root(system)
             root.update()
-            needed = [root.needed(names) for names in root.installations()]
+            needed = [root.find_missing_downloads(names) for names in root.list_package_groups()]
             self.downloads[system.folder] = set().union(*needed)
 
-    def tarballs(self) -> list[tarball.DeclaredTarball]:
+    def list_tarballs(self) -> list[tarball.DeclaredTarball]:
         """Return the tarballs that the hosts need, except those that are local files on the control machine."""
-        needed = list(tarball.declared(self.cluster))
+        needed = list(tarball.list_declared(self.cluster))
         if self.cluster.with_role(Role.ZOOKEEPER):
-            needed += tarball.pinned(self.cluster, map(requirements.fresh, self.systems))
+            needed += tarball.list_needed_pinned(self.cluster, map(requirements.make_fresh_host_facts, self.systems))
         return [declared for declared in needed if declared.tarball.is_remote]
 
-    def fetch(self, tell: Tell) -> tuple[BundleManifest, dict[str, Path]]:
+    def fetch(self, tell: ReportProgress) -> tuple[BundleManifest, dict[str, Path]]:
         """Download the packages, tarballs and images, and pack mesosctl's own Mesos for each Python on the hosts.
 
         Returns the manifest, and a mapping from each path in the bundle to the local file. Raises MesosctlError.
@@ -86,19 +86,21 @@ class BundleMaker:
         for system in self.systems:
             root = self._roots[system.folder]
             size = sum(download.size for download in self.downloads[system.folder])
-            report_progress = partial(_arrived, tell, f"packages of {system.name}", root.arrived(), size)
-            for names in root.installations():
+            report_progress = partial(
+                _report_download_progress, tell, f"packages of {system.name}", root.count_downloaded_bytes(), size
+            )
+            for names in root.list_package_groups():
                 root.fetch(names, report_progress)
-            files |= {f"{system.folder}/{name}": path for name, path in root.index().items()}
+            files |= {f"{system.folder}/{name}": path for name, path in root.build_repository().items()}
 
-        for declared in self.tarballs():
+        for declared in self.list_tarballs():
             tell(declared.location.rpartition(".")[0], 0, 0)
             files[f"tarballs/{declared.tarball.sha256}"] = tarball.ensure_one(self.cluster, declared)
 
         runtimes = []
-        for platform in self._platforms():
+        for platform in self._list_platforms():
             tell(f"Mesos for Python {platform.python[0]}.{platform.python[1]}", 0, 0)
-            packed = bundled.bundle(platform, self.cluster.state_dir / "bundles", self.cluster)
+            packed = bundled.ensure_bundle(platform, self.cluster.state_dir / "bundles", self.cluster)
             name = f"runtime/{packed.sha256}.tar.gz"
             files[name] = packed.path
             runtimes.append(BundledRuntime(file=name, version=__version__, **asdict(platform)))
@@ -142,16 +144,16 @@ class BundleMaker:
                 "--repo applies only to the RHEL family", fix="leave it out: apt uses this machine's mirrors"
             )
 
-    def _root(self, system: TargetSystem) -> PackageRoot:
-        folder, others = self.folder / system.folder, requirements.repositories(self.cluster, system)
+    def _create_package_root(self, system: TargetSystem) -> PackageRoot:
+        folder, others = self.folder / system.folder, requirements.list_extra_repositories(self.cluster, system)
         if system.manager == "dnf":
             return DnfRoot(folder, system, self.repo_files, others)
         return AptRoot(folder, system, others=others)
 
-    def _platforms(self) -> list[Platform]:
+    def _list_platforms(self) -> list[Platform]:
         """Return the distinct platforms (Python, architecture, libc) for which mesosctl's own Mesos must be packed."""
         platforms: dict[Platform, None] = {}
-        systems = [requirements.fresh(system) for system in self.systems]
+        systems = [requirements.make_fresh_host_facts(system) for system in self.systems]
         # RHEL hosts that were installed with python3.11 keep using it, so they need a runtime for it too.
         systems += [replace(facts, offered_python="python3.11") for facts in systems if facts.offered_python]
 
@@ -162,12 +164,12 @@ class BundleMaker:
         return list(platforms)
 
 
-def _arrived(tell: Tell, what: str, bytes_before: int, size: int, bytes_now: int) -> None:
+def _report_download_progress(tell: ReportProgress, what: str, bytes_before: int, size: int, bytes_now: int) -> None:
     """Report how many of `size` bytes this run has downloaded. Earlier downloads are not counted."""
     tell(what, bytes_now - bytes_before, size)
 
 
-def make(maker: BundleMaker, path: Path, tell: Tell) -> OfflineBundle:
+def make_bundle(maker: BundleMaker, path: Path, tell: ReportProgress) -> OfflineBundle:
     """Download everything for a prepared `maker`, and write the bundle to `path`. Raises MesosctlError."""
     manifest, files = maker.fetch(tell)
     tell(f"writing {path}", 0, 0)

@@ -67,35 +67,35 @@ class DnfRoot(PackageRoot):
             skip_platform_variables = shutil.ignore_patterns("releasever", "arch", "basearch")
             shutil.copytree(VARIABLES, self._installation / "etc/dnf/vars", ignore=skip_platform_variables)
 
-    def installations(self) -> list[Sequence[str]]:
+    def list_package_groups(self) -> list[Sequence[str]]:
         """Return all packages as one group, because some rpm dependencies apply only if another package is
         installed.
         """
-        return [[name for names in super().installations() for name in names]]
+        return [[name for names in super().list_package_groups() for name in names]]
 
     def update(self) -> None:
-        self._output(
-            self._dnf("--assumeyes", "makecache"),
+        self._run_checked(
+            self._build_dnf_command("--assumeyes", "makecache"),
             fix="check the repository's address and the proxy of this machine's dnf. If the address still has a $name, "
             "set DNF_VAR_name to the content of /etc/dnf/vars/name on a host",
         )
 
-    def needed(self, packages: Sequence[str]) -> set[Download]:
-        downloaded = self._present()
-        return {download for download in self._resolve(packages) if download.file not in downloaded}
+    def find_missing_downloads(self, packages: Sequence[str]) -> set[Download]:
+        downloaded = self._find_downloaded_rpms()
+        return {download for download in self._resolve_dependencies(packages) if download.file not in downloaded}
 
     def fetch(self, packages: Sequence[str], progress: Progress) -> None:
-        self._resolve(packages)
+        self._resolve_dependencies(packages)
         options = ("--assumeyes", "--downloadonly", f"--downloaddir={self._rpms}")
-        self._download(self._dnf(*options, "install", *packages), progress)
+        self._download(self._build_dnf_command(*options, "install", *packages), progress)
 
-    def index(self) -> dict[str, Path]:
+    def build_repository(self) -> dict[str, Path]:
         """Verify the signatures of the downloaded rpms, and build the repository metadata for them.
 
         Returns the packages and the index by their file names in the bundle. The index is a tar archive of `repodata`,
         including the signing keys. An rpm with an invalid signature is deleted, and MesosctlError is raised.
         """
-        downloaded, repository_dir = self._present(), self._work / "repository"
+        downloaded, repository_dir = self._find_downloaded_rpms(), self._work / "repository"
         shutil.rmtree(repository_dir, ignore_errors=True)
         repository_dir.mkdir()
 
@@ -103,7 +103,9 @@ class DnfRoot(PackageRoot):
         for name in sorted({download.file for downloads in self._resolved.values() for download in downloads}):
             if name not in downloaded:
                 raise MesosctlError("dnf did not fetch this package", where=name, fix="run this again")
-            if self._run(self._rpm("--define=_pkgverify_level all", "--checksig", str(downloaded[name]))).returncode:
+            if self._run(
+                self._build_rpm_command("--define=_pkgverify_level all", "--checksig", str(downloaded[name]))
+            ).returncode:
                 downloaded[name].unlink()
                 raise MesosctlError(
                     "the signature is not valid; the file was deleted", where=name, fix="run this again"
@@ -113,8 +115,10 @@ class DnfRoot(PackageRoot):
 
         fix = f"remove {self._root}, and run this again"
         options = ("--no-database", "--changelog-limit=0", "--general-compress-type=gz")
-        self._output(["createrepo_c", *options, str(repository_dir)], fix=fix)
-        keys = self._output(self._rpm("--query", "--queryformat=%{DESCRIPTION}\n", "gpg-pubkey"), fix=fix)
+        self._run_checked(["createrepo_c", *options, str(repository_dir)], fix=fix)
+        keys = self._run_checked(
+            self._build_rpm_command("--query", "--queryformat=%{DESCRIPTION}\n", "gpg-pubkey"), fix=fix
+        )
         (repository_dir / "repodata/keys.asc").write_text(keys)
 
         index = self._work / self._system.index
@@ -122,22 +126,24 @@ class DnfRoot(PackageRoot):
             archive.add(repository_dir / "repodata", "repodata")
         return {index.name: index, **files}
 
-    def _resolve(self, packages: Sequence[str]) -> set[Download]:
+    def _resolve_dependencies(self, packages: Sequence[str]) -> set[Download]:
         """Return every rpm that dnf would download to install `packages`. The result is cached."""
         key = tuple(packages)
         if key not in self._resolved:
-            result = self._run(self._dnf("--assumeno", "install", *packages))
-            downloads = transaction(result.stdout)
+            result = self._run(self._build_dnf_command("--assumeno", "install", *packages))
+            downloads = parse_transaction_table(result.stdout)
             if not downloads:
                 fix = "check the names, and pass --repo for each repository of the release: BaseOS and AppStream"
-                raise self._failure(result.stderr, fix)
+                raise self._make_error(result.stderr, fix)
             self._resolved[key] = downloads
         return self._resolved[key]
 
-    def _present(self) -> dict[str, Path]:
+    def _find_downloaded_rpms(self) -> dict[str, Path]:
         """Return the paths of the downloaded rpms, by the file names that they will have in the bundle."""
         query = ("--query", "--nosignature", "--nomanifest", f"--queryformat={FILE_NAME}", "--package")
-        return {self._run(self._rpm(*query, str(path))).stdout: path for path in self._downloads()}
+        return {
+            self._run(self._build_rpm_command(*query, str(path))).stdout: path for path in self._list_download_files()
+        }
 
     def _check_tools(self) -> None:
         """Raise RefusedError unless this machine has dnf 4, rpm and createrepo_c, and can run dnf as root."""
@@ -158,7 +164,7 @@ class DnfRoot(PackageRoot):
                 "dnf needs root or a user namespace, and this machine allows no user namespaces", fix="run this as root"
             )
 
-    def _dnf(self, *arguments: str) -> list[str]:
+    def _build_dnf_command(self, *arguments: str) -> list[str]:
         release = self._system.os.partition(":")[2]
         return [
             *self._as_root,
@@ -177,25 +183,25 @@ class DnfRoot(PackageRoot):
             *arguments,
         ]
 
-    def _rpm(self, *arguments: str) -> list[str]:
+    def _build_rpm_command(self, *arguments: str) -> list[str]:
         return [*self._as_root, "rpm", f"--root={self._installation}", *arguments]
 
-    def _downloads(self) -> Iterable[Path]:
+    def _list_download_files(self) -> Iterable[Path]:
         return self._rpms.glob("*.rpm")
 
-    def _reasons(self, output: str) -> Iterable[str]:
+    def _extract_error_lines(self, output: str) -> Iterable[str]:
         reason = r"^(?:Error: \S| +- | Problem|Public key for|Package \S+ is not signed|Curl error|Status code).*"
         return re.findall(reason, output, re.MULTILINE)
 
-    def _download_failure(self, output: str) -> MesosctlError:
+    def _make_download_error(self, output: str) -> MesosctlError:
         if "Error downloading packages" in output:
-            return super()._download_failure(output)
-        return self._failure(
+            return super()._make_download_error(output)
+        return self._make_error(
             output, "check the repository's key: gpgkey in the file of --repo, docker.gpg_key or distribution.gpg_key"
         )
 
 
-def transaction(output: str) -> set[Download]:
+def parse_transaction_table(output: str) -> set[Download]:
     """Return the packages in the table that dnf prints before it installs. dnf rounds their sizes."""
     return {
         Download(f"{name}-{version}.{architecture}.rpm", int(float(size) * UNITS[unit]))
@@ -222,7 +228,7 @@ def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository])
             ) from None
 
         for name in enabled:
-            keys = [_key(address, file) for address in parsed[name].get("gpgkey", "").replace(",", " ").split()]
+            keys = [_locate_key(address, file) for address in parsed[name].get("gpgkey", "").replace(",", " ").split()]
             if not keys:
                 raise RefusedError(
                     f"the repository {name} has no key, and a bundle accepts only signed packages",
@@ -238,7 +244,7 @@ def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository])
     return merged
 
 
-def _key(address: str, file: Path) -> str:
+def _locate_key(address: str, file: Path) -> str:
     """Return the URL at which this machine can read a signing key that the .repo `file` refers to.
 
     A .repo file that was copied from a host may refer to a path on that host. If the path does not exist here, a copy

@@ -30,7 +30,7 @@ def check(names: tuple[str, ...]) -> None:
     for name in names:
         if "@" in name or not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._:/-]*", name):
             raise UsageError(f"{name!r} is not a valid image for a bundle", fix="add a tag, such as nginx:1.27")
-    if names and (not shutil.which("docker") or _docker("version")):
+    if names and (not shutil.which("docker") or _try_docker("version")):
         raise RefusedError(
             "images are fetched by a Docker engine, and none is running on this machine",
             fix="install and start one, or set DOCKER_HOST; without --image and --app the bundle has no images",
@@ -43,10 +43,12 @@ def fetch(name: str, architecture: str, folder: Path) -> tuple[BundledImage, Pat
     The image is pulled first if the engine does not have it. `architecture` is Docker's name for it, such as `amd64`.
     Raises MesosctlError.
     """
-    if _docker("image", "inspect", name) and (error := _docker("pull", "--platform", f"linux/{architecture}", name)):
+    if _try_docker("image", "inspect", name) and (
+        error := _try_docker("pull", "--platform", f"linux/{architecture}", name)
+    ):
         raise MesosctlError(f"cannot be pulled: {error}", where=name, fix="check its name, and docker login")
 
-    selection, layers = _variant(name, architecture)
+    selection, layers = _select_variant(name, architecture)
     file = re.sub(r"[^A-Za-z0-9._-]", "_", name) + ".tar.gz"
     path = folder / file
     with replacing(path, sync=False) as target:
@@ -67,7 +69,7 @@ def _save(name: str, selection: tuple[str, ...], target: BinaryIO) -> None:
         raise MesosctlError("cannot be saved", where=name, fix=f"see why: docker save {' '.join(selection)} >/dev/null")
 
 
-def _variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:
+def _select_variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:
     """Return the docker arguments that select the image for an architecture, and the image's `LAYERS` text.
 
     With containerd's image store, which is the default in Docker 29, one name can have several variants. The name alone
@@ -90,7 +92,7 @@ def _variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:
     )
 
 
-def _docker(*arguments: str) -> str:
+def _try_docker(*arguments: str) -> str:
     """Run a docker command. Return an empty string if it succeeds, and otherwise the last line of its error output."""
     result = subprocess.run(["docker", *arguments], capture_output=True, text=True)
     return (result.stderr.strip().splitlines() or ["failed"])[-1] if result.returncode else ""

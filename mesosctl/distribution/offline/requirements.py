@@ -44,7 +44,7 @@ EXTRA = "Extra packages"
 """The component title under which the manifest lists the additional packages that the user has asked for."""
 
 
-def named(os: str, architecture: str) -> TargetSystem:
+def parse_system(os: str, architecture: str) -> TargetSystem:
     """Return the system for a name that the user typed, such as `debian:12`. Raises UsageError if it is unsupported."""
     if (major := os.partition(".")[0]) in RHEL:
         os = major
@@ -57,7 +57,7 @@ def named(os: str, architecture: str) -> TargetSystem:
     return TargetSystem(os, codename, architecture, libc, manager="dnf" if os in RHEL else "apt")
 
 
-def of_host(facts: Facts) -> TargetSystem:
+def detect_system(facts: Facts) -> TargetSystem:
     """Return the system that a host with these facts runs."""
     release = facts.os_version.partition(".")[0] if facts.family == "redhat" else facts.os_version
     libc = facts.libc or "glibc 2.31"
@@ -73,7 +73,7 @@ def is_supported(system: TargetSystem) -> bool:
     return system.manager == "apt" and system.os.partition(":")[0] in DISTRIBUTIONS
 
 
-def fresh(system: TargetSystem) -> Facts:
+def make_fresh_host_facts(system: TargetSystem) -> Facts:
     """Return the facts that a host would report right after a minimal installation of this system."""
     distribution, _, version = system.os.partition(":")
     return Facts(
@@ -87,17 +87,17 @@ def fresh(system: TargetSystem) -> Facts:
         libc=system.libc,
         homes={"root": "/root"},
         missing_programs=frozenset(tools.NOT_IN_MINIMAL["debian" if system.manager == "apt" else "redhat"]),
-        offered_python=offered_python(system),
+        offered_python=find_offered_python(system),
     )
 
 
-def offered_python(system: TargetSystem) -> str:
+def find_offered_python(system: TargetSystem) -> str:
     """Return the RHEL-family Python package that the bundle has for this system, or "" if it has none."""
     names = {name for component in system.components.values() for name in component}
     return next((name for name in RHEL_PACKAGES if name in names), "")
 
 
-def refuse(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
+def check_bundle_possible(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
     """Raise RefusedError if no bundle can be created for this cluster on these systems.
 
     That is the case for an unsupported system, for Docker from the distribution on the RHEL family, and for a Mesos
@@ -122,28 +122,28 @@ def refuse(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
         )
 
 
-def repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepository]:
+def list_extra_repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepository]:
     """Return the repositories that `bootstrap` would add to a host with internet access: Docker's and that of Mesos."""
-    facts, mesos, needed = fresh(system), cluster.distribution, []
-    if cluster.with_role(Role.AGENT) and docker.source(cluster, facts) == "docker":
-        needed.append(SignedRepository("docker", *docker.address_and_key(cluster, facts)))
+    facts, mesos, needed = make_fresh_host_facts(system), cluster.distribution, []
+    if cluster.with_role(Role.AGENT) and docker.choose_engine_source(cluster, facts) == "docker":
+        needed.append(SignedRepository("docker", *docker.locate_repository_and_key(cluster, facts)))
 
     if isinstance(mesos, MesosPackages):
-        mesos = clusterd.packages_for(mesos, facts)
+        mesos = clusterd.resolve_packages(mesos, facts)
     if isinstance(mesos, MesosPackages) and mesos.repository and mesos.gpg_key:
         needed.append(SignedRepository("distribution", mesos.repository, mesos.gpg_key))
     return needed
 
 
-def complete(cluster: Cluster, system: TargetSystem, extra: Sequence[str] = ()) -> TargetSystem:
+def add_required_packages(cluster: Cluster, system: TargetSystem, extra: Sequence[str] = ()) -> TargetSystem:
     """Return a copy of `system` whose `components` lists every package that the cluster needs on that system.
 
     Every host of the cluster is assumed to run the system. The `extra` packages are added under their own title.
     """
-    facts = fresh(msgspec.structs.replace(system, components={EXTRA: tuple(extra)}))
+    facts = make_fresh_host_facts(msgspec.structs.replace(system, components={EXTRA: tuple(extra)}))
     by_component: dict[str, dict[str, None]] = {}
     for host in cluster.hosts:
-        for title, item in titled(cluster, host, facts):
+        for title, item in list_component_packages(cluster, host, facts):
             by_component.setdefault(title, {}).update(dict.fromkeys(filter(None, item.names)))
 
     by_component["Time synchronisation"] = {TIME_SERVICES[facts.family][0]: None}
@@ -156,7 +156,7 @@ def complete(cluster: Cluster, system: TargetSystem, extra: Sequence[str] = ()) 
     return msgspec.structs.replace(system, components={title: tuple(names) for title, names in by_component.items()})
 
 
-def titled(
+def list_component_packages(
     cluster: Cluster, host: Host, facts: Facts, components: Iterable[str] = tasks.COMPONENT_NAMES
 ) -> Iterator[tuple[str, Packages]]:
     """Yield the `Packages` resources that these components need on a host, each with the title of its component."""
@@ -164,8 +164,8 @@ def titled(
         # This component installs no packages, and computing its resources would require the SSH keys.
         if name != "ssh_keys":
             module = tasks.module_of(name)
-            yield from ((module.TITLE, item) for item in _packages(module.resources(cluster, host, facts)))
+            yield from ((module.TITLE, item) for item in _select_packages(module.resources(cluster, host, facts)))
 
 
-def _packages(resources: Iterable[Resource]) -> Iterator[Packages]:
+def _select_packages(resources: Iterable[Resource]) -> Iterator[Packages]:
     return (item for item in resources if isinstance(item, Packages))

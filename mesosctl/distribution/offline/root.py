@@ -61,7 +61,7 @@ class PackageRoot(ABC):
         self._system = system
         self._environment = {**os.environ, "LC_ALL": "C"}
 
-    def installations(self) -> list[Sequence[str]]:
+    def list_package_groups(self) -> list[Sequence[str]]:
         """Return the system's package names, in the groups whose dependencies are resolved together."""
         return list(self._system.components.values())
 
@@ -70,7 +70,7 @@ class PackageRoot(ABC):
         """Fetch the package lists."""
 
     @abstractmethod
-    def needed(self, packages: Sequence[str]) -> set[Download]:
+    def find_missing_downloads(self, packages: Sequence[str]) -> set[Download]:
         """Return the files of these packages and their dependencies that have not been downloaded yet."""
 
     @abstractmethod
@@ -78,26 +78,26 @@ class PackageRoot(ABC):
         """Download packages with all dependencies."""
 
     @abstractmethod
-    def index(self) -> dict[str, Path]:
+    def build_repository(self) -> dict[str, Path]:
         """Verify the downloads and index them as a flat repository. Return its files by their names in the
         repository.
         """
 
-    def arrived(self) -> int:
+    def count_downloaded_bytes(self) -> int:
         """Return the total size of the downloaded packages, including partial downloads."""
         size = 0
-        for path in self._downloads():
+        for path in self._list_download_files():
             # The package manager may just have moved a finished download.
             with suppress(FileNotFoundError):
                 size += path.stat().st_size
         return size
 
     @abstractmethod
-    def _downloads(self) -> Iterable[Path]:
+    def _list_download_files(self) -> Iterable[Path]:
         """Return the paths of all downloaded packages, including partial downloads."""
 
     @abstractmethod
-    def _reasons(self, output: str) -> Iterable[str]:
+    def _extract_error_lines(self, output: str) -> Iterable[str]:
         """Return the lines of the package manager's output that explain a failure."""
 
     def _run(self, command: Sequence[str]) -> subprocess.CompletedProcess[str]:
@@ -105,11 +105,11 @@ class PackageRoot(ABC):
             command, cwd=self._root, env=self._environment, stdin=subprocess.DEVNULL, capture_output=True, text=True
         )
 
-    def _output(self, command: Sequence[str], *, fix: str) -> str:
+    def _run_checked(self, command: Sequence[str], *, fix: str) -> str:
         """Run a command and return its standard output. If it fails, raise an error that has `fix` as its advice."""
         result = self._run(command)
         if result.returncode:
-            raise self._failure(result.stderr + result.stdout, fix)
+            raise self._make_error(result.stderr + result.stdout, fix)
         return result.stdout
 
     def _download(self, command: Sequence[str], progress: Progress) -> None:
@@ -124,23 +124,23 @@ class PackageRoot(ABC):
             )
             try:
                 while process.poll() is None:
-                    progress(self.arrived())
+                    progress(self.count_downloaded_bytes())
                     time.sleep(0.2)
             except BaseException:
                 process.terminate()
                 process.wait()
                 raise
 
-        progress(self.arrived())
+        progress(self.count_downloaded_bytes())
         if process.returncode:
-            raise self._download_failure(log.read_text())
+            raise self._make_download_error(log.read_text())
 
-    def _download_failure(self, output: str) -> MesosctlError:
-        return self._failure(output, "run this again: it continues where it stopped")
+    def _make_download_error(self, output: str) -> MesosctlError:
+        return self._make_error(output, "run this again: it continues where it stopped")
 
-    def _failure(self, output: str, fix: str) -> MesosctlError:
+    def _make_error(self, output: str, fix: str) -> MesosctlError:
         """Return an error with up to five explanatory lines of the package manager's output, or else with its end."""
-        reasons = dict.fromkeys(line.strip() for line in self._reasons(output))
+        reasons = dict.fromkeys(line.strip() for line in self._extract_error_lines(output))
         text = "\n  ".join(list(reasons)[:5]) or output.strip()[-500:]
         return MesosctlError(
             f"{self._system.manager} cannot get the packages:\n  {text}", where=self._system.name, fix=fix

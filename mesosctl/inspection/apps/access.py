@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator
 
 from mesosctl.clients.answers import RouteAnswer
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.inspection.apps.secrets import old_values
+from mesosctl.inspection.apps.secrets import find_outdated_secrets
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.shared.marathon_model.acme_names import may_order
@@ -81,14 +81,14 @@ class AppAccess:
         return (f"{closed[0].url} does not answer: {closed[0].message}; {advice}",)
 
 
-def access_of(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str) -> AppAccess:
+def fetch_app_access(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str) -> AppAccess:
     """Ask Marathon how the app or pod can be reached. `cluster` is None if there is no inventory."""
     overview = marathon.overview(id)
     if overview is None:
-        return _access_before_overviews(marathon, cluster, id)
+        return _derive_access_without_overview(marathon, cluster, id)
     return AppAccess(
         urls=overview.diagnosis.urls,
-        trial=_trial(cluster, overview.diagnosis.urls),
+        trial=_make_curl_command(cluster, overview.diagnosis.urls),
         names=overview.names,
         vips=overview.vips,
         volumes=overview.volumes,
@@ -96,7 +96,7 @@ def access_of(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str
     )
 
 
-def services_before_verdicts(marathon: MarathonClient, cluster: DeclaredCluster | None) -> ClusterServices:
+def detect_cluster_services(marathon: MarathonClient, cluster: DeclaredCluster | None) -> ClusterServices:
     """Return whether the cluster has an ingress and DNS names, and how the ingress is configured.
 
     This is needed to check a change locally, when Marathon is too old to check it in a dry run.
@@ -106,15 +106,17 @@ def services_before_verdicts(marathon: MarathonClient, cluster: DeclaredCluster 
     else:
         ingress, names = marathon.routes("/"), marathon.names("/")
         has_ingress, has_names = bool(ingress and ingress.attached), bool(names and names.attached)
-    return ClusterServices(ingress=_ingress_facts(marathon, cluster) if has_ingress else None, has_names=has_names)
+    return ClusterServices(
+        ingress=_get_ingress_settings(marathon, cluster) if has_ingress else None, has_names=has_names
+    )
 
 
-def _old_secret_warning(id: str, names: Iterable[str]) -> AppWarning:
+def _make_old_secret_warning(id: str, names: Iterable[str]) -> AppWarning:
     message = f"it still runs with the old value of the secret {', '.join(names)}"
     return AppWarning(code=WarningCode.OLD_SECRET, message=message, fix=f"mesosctl app restart {id}")
 
 
-def _access_before_overviews(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str) -> AppAccess:
+def _derive_access_without_overview(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str) -> AppAccess:
     """Work out an app's URLs, names, VIPs and warnings for a Marathon that is too old to give an overview.
 
     The inventory says whether the cluster has an ingress and DNS names. Without an inventory, each is assumed to exist
@@ -123,8 +125,8 @@ def _access_before_overviews(marathon: MarathonClient, cluster: DeclaredCluster 
     urls, warnings = list[AppUrl](), list[AppWarning]()
     ingress = marathon.routes(id) if not cluster or cluster.with_role(Role.INGRESS) else None
     if ingress and (cluster or ingress.attached):
-        facts = _ingress_facts(marathon, cluster)
-        urls = [url for route in ingress.routes for url in _intended_urls(id, route, facts, cluster)]
+        facts = _get_ingress_settings(marathon, cluster)
+        urls = [url for route in ingress.routes for url in _derive_route_urls(id, route, facts, cluster)]
         warnings += [AppWarning(code=WarningCode.INGRESS_LABEL, message=text) for text in ingress.problems.get(id, ())]
 
     names_answer = marathon.names(id) if not cluster or cluster.with_role(Role.NAMES) else None
@@ -132,17 +134,17 @@ def _access_before_overviews(marathon: MarathonClient, cluster: DeclaredCluster 
     if app_names:
         warnings += [AppWarning(code=WarningCode.NAME, message=text) for text in app_names.problems]
 
-    warnings += [_old_secret_warning(id, names) for names in old_values(marathon, [id]).values()]
+    warnings += [_make_old_secret_warning(id, names) for names in find_outdated_secrets(marathon, [id]).values()]
     return AppAccess(
         urls=tuple(urls),
-        trial=_trial(cluster, urls),
+        trial=_make_curl_command(cluster, urls),
         names=tuple(f"{name}.{DOMAIN}" for name in app_names.names) if app_names else (),
         vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in app_names.vips) if app_names else (),
         warnings=tuple(warnings),
     )
 
 
-def _ingress_facts(marathon: MarathonClient, cluster: DeclaredCluster | None) -> IngressFacts:
+def _get_ingress_settings(marathon: MarathonClient, cluster: DeclaredCluster | None) -> IngressFacts:
     """Return the ingress's settings from the inventory. Without an inventory, the defaults are assumed."""
     if not cluster:
         return IngressFacts(has_https=marathon.url.startswith("https:"))
@@ -157,7 +159,7 @@ def _ingress_facts(marathon: MarathonClient, cluster: DeclaredCluster | None) ->
     )
 
 
-def _intended_urls(
+def _derive_route_urls(
     id: str, answer: RouteAnswer, facts: IngressFacts, cluster: DeclaredCluster | None
 ) -> Iterator[AppUrl]:
     """Yield the URLs at which the ingress should serve one port of an app, each marked as unconfirmed.
@@ -196,7 +198,7 @@ def _intended_urls(
         )
 
 
-def _trial(cluster: DeclaredCluster | None, urls: Iterable[AppUrl]) -> str:
+def _make_curl_command(cluster: DeclaredCluster | None, urls: Iterable[AppUrl]) -> str:
     """Return a curl command that fetches one of the HTTPS URLs through the first ingress host, without DNS.
 
     Returns "" unless one of the URLs has a certificate from the cluster's own CA.
@@ -205,7 +207,7 @@ def _trial(cluster: DeclaredCluster | None, urls: Iterable[AppUrl]) -> str:
         return ""
 
     usable = (url for url in urls if url.state != UrlState.NOT_SERVED and url.url.startswith("https:"))
-    url = next((url.url for url in usable if _is_certified(cluster, url.host_name)), None)
+    url = next((url.url for url in usable if _has_cluster_certificate(cluster, url.host_name)), None)
     if url is None:
         return ""
 
@@ -214,7 +216,7 @@ def _trial(cluster: DeclaredCluster | None, urls: Iterable[AppUrl]) -> str:
     return shlex.join(["curl", "--cacert", authorities, "--connect-to", f"::{ingress}", url])
 
 
-def _is_certified(cluster: DeclaredCluster, name: str) -> bool:
+def _has_cluster_certificate(cluster: DeclaredCluster, name: str) -> bool:
     """Return whether the ingress serves this host name with a certificate from the cluster's own CA."""
     settings = cluster.settings(Ingress)
     if settings.acme and may_order(name, settings.acme.domains):

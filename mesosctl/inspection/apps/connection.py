@@ -41,7 +41,7 @@ class MarathonSelection:
     ca_file: Path | None = None
     via_ssh: bool = False
 
-    def arguments(self) -> list[str]:
+    def to_arguments(self) -> list[str]:
         """Return these options as command-line arguments, except those whose value the environment already provides."""
         values = {"-m": self.url, "-i": self.inventory, "-u": self.user, "--ca-file": self.ca_file}
         from_environment = {"-u": os.environ.get("MESOSCTL_USER"), "--ca-file": os.environ.get("MESOSCTL_CA_FILE")}
@@ -60,7 +60,7 @@ class LocalCluster:
     has_docker: bool
 
 
-def _no_password(name: str, server: str) -> str:
+def _fail_without_password(name: str, server: str) -> str:
     raise UsageError(f"the password of {name} at {server} is missing", fix=f"set {PASSWORD_VARIABLE}")
 
 
@@ -75,7 +75,7 @@ class ClusterConnection(ClusterApis):
         self,
         selection: MarathonSelection,
         *,
-        ask_password: Callable[[str, str], str] = _no_password,
+        ask_password: Callable[[str, str], str] = _fail_without_password,
         find_dev: Callable[[], LocalCluster | None] = lambda: None,
     ) -> None:
         self._selection = selection
@@ -85,11 +85,11 @@ class ClusterConnection(ClusterApis):
         self._catching_up = threading.Lock()
         self._newest: DeclaredCluster | None = None
 
-        url = find_marathon(selection.url) or self._dev_url()
+        url = find_marathon(selection.url) or self._find_dev_url()
         super().__init__(None, url=url, ca_file=selection.ca_file, via_ssh=selection.via_ssh)
 
     @classmethod
-    def through_ssh(cls, cluster: DeclaredCluster) -> ClusterConnection:
+    def open_through_ssh(cls, cluster: DeclaredCluster) -> ClusterConnection:
         """Return a connection that reaches this cluster's Marathon through SSH, for an operation on its hosts.
 
         Any other Marathon that the environment selects is ignored.
@@ -123,15 +123,15 @@ class ClusterConnection(ClusterApis):
         # Fetch the cluster's passwords and certificates if this machine has none, or if they are being rotated. During
         # a rotation the certificates stay trusted, but the password may have changed.
         if cluster.vault and (cluster.vault.rotating or not ClusterState(cluster.state_dir).secrets.exists()):
-            return self._caught_up(cluster)
+            return self._refresh_secrets(cluster)
         return cluster
 
-    def _caught_up(self, cluster: DeclaredCluster) -> DeclaredCluster:
+    def _refresh_secrets(self, cluster: DeclaredCluster) -> DeclaredCluster:
         """Fetch the cluster's current passwords and certificates from a master over SSH, and reload the inventory.
 
         This is tried only once for each connection. Later calls return the same cluster.
         """
-        from mesosctl.inspection.catch_up import catch_up, leave_namesake
+        from mesosctl.inspection.catch_up import catch_up, separate_state_folder
         from mesosctl.inventory.load import load_inventory
 
         if self._ca_file or not cluster.vault:
@@ -143,28 +143,30 @@ class ClusterConnection(ClusterApis):
             if not self._newest:
                 # If the local state belongs to another cluster with the same name, this one first gets a folder of its
                 # own.
-                catch_up(reload() if leave_namesake(cluster) else cluster)
+                catch_up(reload() if separate_state_folder(cluster) else cluster)
                 # Reload even if the fetch has failed, because a parallel command may have stored the secrets in the
                 # meantime.
                 self._newest = reload()
             return self._newest
 
-    def _renewed(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
+    def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
         """Return a new client for `url` if another control machine has rotated the cluster's CA, or else None.
 
         The client trusts the new CA, and uses the new password unless the user was given with `--user`.
         """
         from mesosctl.clients import endpoints
 
-        current = self._caught_up(former)
-        if endpoints.authorities(current) == endpoints.authorities(former):
+        current = self._refresh_secrets(former)
+        if endpoints.get_ca_certificates(current) == endpoints.get_ca_certificates(former):
             return None
 
         self.cluster = current
         if self._user is None:
-            self.login = endpoints.login(current)
-        new_logins = dict(zip(endpoints.logins(former, url), endpoints.logins(current, url), strict=True))
-        return self._server(url, login and new_logins.get(login, login))
+            self.login = endpoints.find_login(current)
+        new_logins = dict(
+            zip(endpoints.list_possible_logins(former, url), endpoints.list_possible_logins(current, url), strict=True)
+        )
+        return self._connect_to_server(url, login and new_logins.get(login, login))
 
     def require_inventory(self) -> DeclaredCluster:
         """Return the inventory's cluster. If there is none, raise a UsageError that explains how to select one."""
@@ -178,7 +180,7 @@ class ClusterConnection(ClusterApis):
             fix = "this command does not work with the cluster of `mesosctl dev`; for another, pass -i FILE"
         raise UsageError("an inventory is needed", fix=fix)
 
-    def apis_factory(self) -> Callable[..., ClusterApis]:
+    def make_apis_factory(self) -> Callable[..., ClusterApis]:
         """Return a factory for `ClusterApis` with this connection's address, user and CA, for operations on hosts."""
         login = self.login if self._user else None
         return functools.partial(ClusterApis, url=self._url, login=login, ca_file=self._ca_file, via_ssh=self._via_ssh)
@@ -189,7 +191,7 @@ class ClusterConnection(ClusterApis):
         if self._user is None:
             return super().login
         from_variable = ":" not in self._user and PASSWORD_VARIABLE in os.environ
-        return self._login_of(f"{self._user}:env:{PASSWORD_VARIABLE}" if from_variable else self._user, "Marathon")
+        return self._resolve_login(f"{self._user}:env:{PASSWORD_VARIABLE}" if from_variable else self._user, "Marathon")
 
     @functools.cached_property
     def dev(self) -> LocalCluster | None:
@@ -212,20 +214,20 @@ class ClusterConnection(ClusterApis):
             return str(self.cluster.path)
         return (self._url or "") if self.dev else ""
 
-    def command(self, words: str, group: str = "app") -> str:
+    def format_command(self, words: str, group: str = "app") -> str:
         """Return the command line `mesosctl GROUP WORDS` to suggest in a message.
 
         It includes the options that select this cluster, so that it is safe to paste.
         """
         import shlex
 
-        return f"mesosctl {group} {words} {shlex.join(self._selection.arguments())}".rstrip()
+        return f"mesosctl {group} {words} {shlex.join(self._selection.to_arguments())}".rstrip()
 
-    def ids(self) -> list[str]:
+    def list_ids(self) -> list[str]:
         """Return the ids of all apps and pods."""
         return [app.id for app in (*self.marathon.apps(), *self.marathon.pods())]
 
-    def reachable(self, address: str) -> str:
+    def resolve_task_address(self, address: str) -> str:
         """Replace the host name in a task's `HOST:PORT` with that host's address from the inventory, if it is listed.
 
         The name may resolve only inside the cluster.
@@ -237,7 +239,7 @@ class ClusterConnection(ClusterApis):
 
         return endpoint(self.cluster.host(name).address, int(port))
 
-    def refuse_images(self, apps: Iterable[Mapping[str, Any]]) -> None:
+    def refuse_images_without_docker(self, apps: Iterable[Mapping[str, Any]]) -> None:
         """Raise RefusedError if one of these apps needs Docker, but the selected `mesosctl dev` cluster has none."""
         for app in apps:
             container = app.get("container")
@@ -248,28 +250,32 @@ class ClusterConnection(ClusterApis):
                     fix="check that `docker ps` works for this user, then start `mesosctl dev` again",
                 )
 
-    def logs(self, agent_user: str | None = None) -> TaskLogs:
+    def open_logs(self, agent_user: str | None = None) -> TaskLogs:
         """Return a reader for the output of tasks. `agent_user` is the value of `--agent-user`."""
         from mesosctl.inspection.apps.logs import TaskLogs
 
-        return TaskLogs(self.marathon, functools.cache(lambda: self.agents(agent_user)), direct=agent_user is not None)
+        return TaskLogs(
+            self.marathon, functools.cache(lambda: self.open_agents(agent_user)), direct=agent_user is not None
+        )
 
-    def agents(self, user: str | None) -> Agents:
+    def open_agents(self, user: str | None) -> Agents:
         """Return the clients with which sandboxes are read directly on the agents. `user` is the value of
         `--agent-user`.
         """
         from mesosctl.clients import endpoints
         from mesosctl.clients.sandbox import AGENT_PORT, Agents
 
-        login = self._login_of(user, "the agents") if user is not None else None
+        login = self._resolve_login(user, "the agents") if user is not None else None
         masters = list(filter(None, [self.marathon.master_url()]))
         port = AGENT_PORT
         if self.cluster:
-            masters += endpoints.masters(self.cluster)
+            masters += endpoints.list_master_urls(self.cluster)
             port = self.cluster.mesos.agent.port
 
         def connect(url: str) -> HttpServer:
-            return self._server(url, endpoints.agent_login(self.cluster, url) if self.cluster and not login else login)
+            return self._connect_to_server(
+                url, endpoints.find_agent_login(self.cluster, url) if self.cluster and not login else login
+            )
 
         return Agents(connect, masters, agent_port=port)
 
@@ -289,7 +295,7 @@ class ClusterConnection(ClusterApis):
         if self.cluster and not self._user:
             return self.master()
         fix = "--user needs a login that the masters know too; if Marathon has TLS, they must have it as well"
-        return Master(lambda url: self._server(url, self._mesos_login), self._masters, fix)
+        return Master(lambda url: self._connect_to_server(url, self._mesos_login), self._masters, fix)
 
     @functools.cached_property
     def _masters(self) -> list[str]:
@@ -297,7 +303,7 @@ class ClusterConnection(ClusterApis):
         if self.cluster:
             from mesosctl.clients import endpoints
 
-            return endpoints.masters(self.cluster)
+            return endpoints.list_master_urls(self.cluster)
         if url := self.marathon.master_url():
             return [url]
         fix = "pass the inventory (-i FILE) instead of --marathon"
@@ -310,7 +316,7 @@ class ClusterConnection(ClusterApis):
             from mesosctl.clients import endpoints
             from mesosctl.model import Role
 
-            return endpoints.login(self.cluster, Role.MASTER)
+            return endpoints.find_login(self.cluster, Role.MASTER)
         # Do not send in clear text a password that is otherwise protected by TLS.
         loses_tls = self.has_marathon and self.marathon.url.startswith("https:") and "http://" in self._masters[0]
         return None if loses_tls else self.login
@@ -319,7 +325,7 @@ class ClusterConnection(ClusterApis):
         """Return whether an agent would see our password in a request that the master forwards to it."""
         return self._mesos_login is not None and not self.mesos.has_logins()
 
-    def agent_of(self, instance: Instance, user: str | None) -> Callable[[], HttpServer]:
+    def make_agent_client_factory(self, instance: Instance, user: str | None) -> Callable[[], HttpServer]:
         """Return a function that creates HTTP clients for the agent that runs an instance.
 
         The requests go through the master if it can forward them without revealing our password. Otherwise, or with
@@ -331,31 +337,31 @@ class ClusterConnection(ClusterApis):
             url, login = f"{self.mesos.leader().url}/page/agents/{instance.agent}", self._mesos_login
         else:
             url = self.mesos.agent_url(instance.agent)
-            login = self._login_of(user, "the agent") if user else None
+            login = self._resolve_login(user, "the agent") if user else None
             if self.cluster and not user and not self._user:
-                login = endpoints.agent_login(self.cluster, url)
-        return lambda: self._server(url, login)
+                login = endpoints.find_agent_login(self.cluster, url)
+        return lambda: self._connect_to_server(url, login)
 
-    def agent_connector(self) -> Callable[[str], HttpServer]:
+    def make_agent_connector(self) -> Callable[[str], HttpServer]:
         """Return a function that creates a client for the agent at a URL. The password of `--user` is never sent to
         it.
         """
         if self.cluster and not self._user:
-            return self._to_agents(self.cluster)
-        return lambda url: self._server(url, None)
+            return self._make_agent_connector(self.cluster)
+        return lambda url: self._connect_to_server(url, None)
 
-    def _login_of(self, user: str, server: str) -> Login:
+    def _resolve_login(self, user: str, server: str) -> Login:
         """Return the credentials for `NAME` or `NAME:SECRET`, asking for the password if needed. Raises UsageError."""
         from mesosctl.transport.http import Login
 
         name, _, reference = user.partition(":")
         if not reference:
             return Login(name, self._ask_password(name, server))
-        from mesosctl.settings.references import secret
+        from mesosctl.settings.references import read_secret_reference
 
-        return Login(name, secret(reference).reveal())
+        return Login(name, read_secret_reference(reference).reveal())
 
-    def _dev_url(self) -> str | None:
+    def _find_dev_url(self) -> str | None:
         """Return the address of the Marathon of `mesosctl dev`, if that is running and no inventory can be found."""
         try:
             find_inventory(self._selection.inventory)

@@ -12,7 +12,7 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import DeploymentAnswer
 from mesosctl.clients.marathon import MarathonClient, absolute
 from mesosctl.errors import RefusedError
-from mesosctl.inspection.apps.waiting import look
+from mesosctl.inspection.apps.waiting import fetch_app_states
 from mesosctl.support.frozen import frozen
 
 
@@ -28,12 +28,12 @@ class RunningDeployment:
     """The user who started it, if Marathon still has that record."""
 
 
-def in_progress(marathon: MarathonClient, ids: Collection[str]) -> list[DeploymentAnswer]:
+def list_in_progress(marathon: MarathonClient, ids: Collection[str]) -> list[DeploymentAnswer]:
     """Return the deployments that are changing any of these apps and pods."""
     return [deployment for deployment in marathon.deployments() if set(deployment.affected).intersection(ids)]
 
 
-def named(marathon: MarathonClient, name: str) -> DeploymentAnswer | None:
+def find_by_name(marathon: MarathonClient, name: str) -> DeploymentAnswer | None:
     """Return the deployment that has this id, or that is changing the app or pod of this name, or None."""
     matches = (
         running for running in marathon.deployments() if name == running.id or absolute(name) in running.affected
@@ -41,35 +41,38 @@ def named(marathon: MarathonClient, name: str) -> DeploymentAnswer | None:
     return next(matches, None)
 
 
-def described(marathon: MarathonClient, ids: Collection[str]) -> tuple[RunningDeployment, ...]:
+def describe_running(marathon: MarathonClient, ids: Collection[str]) -> tuple[RunningDeployment, ...]:
     """Return a description of each deployment with one of these ids that is still in progress."""
     return tuple(
         RunningDeployment(
-            id=deployment.id, version=deployment.version, affected=deployment.affected, by=_author(marathon, deployment)
+            id=deployment.id,
+            version=deployment.version,
+            affected=deployment.affected,
+            by=_find_author(marathon, deployment),
         )
         for deployment in (marathon.deployments() if ids else ())
         if deployment.id in ids
     )
 
 
-def never_started(marathon: MarathonClient, ids: Collection[str], *, among: Collection[str]) -> bool:
+def are_locked_only_by_first_start(marathon: MarathonClient, ids: Collection[str], *, among: Collection[str]) -> bool:
     """Return whether these apps and pods are locked, but only by deployments that are still trying to start them.
 
     Those deployments must affect nothing outside `among`, and each of their apps must be new or have no instances. `app
     destroy` then overrides the lock without `--force`.
     """
-    locking = in_progress(marathon, ids)
+    locking = list_in_progress(marathon, ids)
     if not locking or not all(set(deployment.affected) <= set(among) for deployment in locking):
         return False
 
     changed = [id for deployment in locking for id in deployment.affected if id not in deployment.created]
-    return not any(state.instances for state in look(marathon, changed).values())
+    return not any(state.instances for state in fetch_app_states(marathon, changed).values())
 
 
 def refuse_release_of_volumes(marathon: MarathonClient, deployment: DeploymentAnswer) -> None:
     """Raise RefusedError if undoing the deployment would destroy an app or a pod that has persistent volumes."""
     for id in deployment.created:
-        if specs.has_volumes(specs.current(marathon, id)):
+        if specs.has_volumes(specs.fetch_definition(marathon, id)):
             raise RefusedError(
                 f"rolling back would destroy {id} and release its persistent volumes",
                 fix=f"suspend it (mesosctl app scale {id} 0 --force), end the deployment as it is (--keep), "
@@ -77,7 +80,7 @@ def refuse_release_of_volumes(marathon: MarathonClient, deployment: DeploymentAn
             )
 
 
-def _author(marathon: MarathonClient, deployment: DeploymentAnswer) -> str | None:
+def _find_author(marathon: MarathonClient, deployment: DeploymentAnswer) -> str | None:
     """Return the user who started a deployment, from the history of its first app, or None if that is unknown."""
     events = (event.answer for id in deployment.affected[:1] for event in marathon.history(id))
     return next((event.by for event in events if event.deployment == deployment.id), None)

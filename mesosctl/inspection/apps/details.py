@@ -8,7 +8,7 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Document, Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.state import AppState
-from mesosctl.inspection.apps.access import AppAccess, access_of
+from mesosctl.inspection.apps.access import AppAccess, fetch_app_access
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.lookup import absolute, find, suggesting
@@ -57,7 +57,7 @@ class StoredVersion:
     definition: Spec
 
 
-def details(connection: ClusterConnection, name: str, *, with_output: bool) -> AppDetails:
+def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool) -> AppDetails:
     """Return the definition, state and addresses of the app or pod `name`. Raises NotFound.
 
     With `with_output`, the last output of a failing instance is included. That is optional because it may require a
@@ -69,13 +69,16 @@ def details(connection: ClusterConnection, name: str, *, with_output: bool) -> A
 
     excerpt = None
     if with_output and state.failure and state.status in ("failing", "delayed"):
-        excerpt = connection.logs().excerpt(state.id, state.failure.instance)
+        excerpt = connection.open_logs().read_excerpt(state.id, state.failure.instance)
 
     return AppDetails(
         kind=workload.kind,
         state=state,
-        access=access_of(marathon, connection.cluster, workload.id),
-        addresses={instance.task: tuple(map(connection.reachable, instance.addresses)) for instance in state.instances},
+        access=fetch_app_access(marathon, connection.cluster, workload.id),
+        addresses={
+            instance.task: tuple(map(connection.resolve_task_address, instance.addresses))
+            for instance in state.instances
+        },
         excerpt=excerpt,
         definition={name: value for name, value in specs.definition_of(workload.spec).items() if name != "id"},
         document=workload.document,
@@ -83,12 +86,12 @@ def details(connection: ClusterConnection, name: str, *, with_output: bool) -> A
     )
 
 
-def version_names(connection: ClusterConnection, name: str) -> list[str]:
+def list_version_names(connection: ClusterConnection, name: str) -> list[str]:
     """Return the versions of an app or pod that Marathon has kept, the newest first. Raises NotFound."""
     return specs.versions(connection.marathon, find(connection, name).spec)
 
 
-def stored_version(connection: ClusterConnection, name: str, version: str) -> StoredVersion:
+def fetch_stored_version(connection: ClusterConnection, name: str, version: str) -> StoredVersion:
     """Return the definition that the app or pod `name` had in this version. Raises NotFound."""
     id = absolute(name)
     with suggesting(connection, id):

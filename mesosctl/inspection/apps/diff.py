@@ -40,7 +40,7 @@ Json = dict[str, Any]
 
 _VALUE_COLUMNS = 60
 """The most characters that `format_contrast` uses for one value."""
-_KNOWN = frozenset(
+_KNOWN_FIELDS = frozenset(
     name
     for module in (fields, forms)
     for member in vars(module).values()
@@ -48,7 +48,7 @@ _KNOWN = frozenset(
     for name in member.__struct_fields__
 )
 """The names of all fields of all structs in the model of apps, including the nested ones and the older forms."""
-_FREE = ("env", "labels", "options", "secrets")
+_FREE_FORM_FIELDS = ("env", "labels", "options", "secrets")
 """The fields whose keys are chosen by the user, so an unknown key in them is not a field of a newer Marathon."""
 _SECRET_NAME = re.compile(r"passw|passphrase|secret|token|credential|(?<![a-z])(pass|pwd|(api)?key)(?![a-z])", re.I)
 _URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)[^\s/]+(?=@)")
@@ -63,34 +63,36 @@ class FieldChange:
     wanted: Any
 
 
-def differences(definition: Json, app: Json, *, whole: bool = False) -> list[FieldChange]:
+def list_differences(definition: Json, app: Json, *, whole: bool = False) -> list[FieldChange]:
     """Return the fields that would change if `definition` were applied to `app`, which is what Marathon has now.
 
     With `whole`, fields that the definition omits get their defaults. Otherwise they are ignored.
     """
-    before, after = _update(app, definition, whole=whole)
+    before, after = _simulate_update(app, definition, whole=whole)
     names = dict.fromkeys((*after, *before))
     return [
         FieldChange(name, before.get(name), after.get(name)) for name in names if before.get(name) != after.get(name)
     ]
 
 
-def diff(app: Json, definition: Json, *, whole: bool) -> list[str]:
+def diff_update(app: Json, definition: Json, *, whole: bool) -> list[str]:
     """Return the lines of a unified diff of an app's YAML before and after an update. It is empty if nothing changes.
 
     With `whole`, fields that the definition omits get their defaults. Otherwise they stay as they are.
     """
-    return masked_diff(app["id"], *_update(app, definition, whole=whole))
+    return make_masked_diff(app["id"], *_simulate_update(app, definition, whole=whole))
 
 
-def masked_diff(id: str, before: Any, after: Any) -> list[str]:
+def make_masked_diff(id: str, before: Any, after: Any) -> list[str]:
     """Return the lines of a unified diff of two definitions in YAML, with anything that looks like a secret hidden."""
-    before, after = masked(before, before), masked(after, before)
-    lines = difflib.unified_diff(_lines(before), _lines(after), f"{id} as it is", "as it would be", lineterm="")
+    before, after = mask_secrets(before, before), mask_secrets(after, before)
+    lines = difflib.unified_diff(
+        _to_yaml_lines(before), _to_yaml_lines(after), f"{id} as it is", "as it would be", lineterm=""
+    )
     return list(lines)
 
 
-def masked(value: Any, before: Any, name: str = "") -> Any:
+def mask_secrets(value: Any, before: Any, name: str = "") -> Any:
     """Return a copy of a definition, or of a part of one, in which anything that looks like a secret is hidden.
 
     This matters because diffs end up in the logs of CI jobs. A string is hidden if its key, `name`, suggests a secret,
@@ -98,10 +100,10 @@ def masked(value: Any, before: Any, name: str = "") -> Any:
     """
     if isinstance(value, dict):
         earlier = before if isinstance(before, dict) else {}
-        return {key: masked(item, earlier.get(key), key) for key, item in value.items()}
+        return {key: mask_secrets(item, earlier.get(key), key) for key, item in value.items()}
     if isinstance(value, list):
         items = before if isinstance(before, list) else []
-        return [masked(item, items[number] if number < len(items) else None) for number, item in enumerate(value)]
+        return [mask_secrets(item, items[number] if number < len(items) else None) for number, item in enumerate(value)]
     if not isinstance(value, str):
         return value
 
@@ -111,7 +113,7 @@ def masked(value: Any, before: Any, name: str = "") -> Any:
     return f"{shown} (changed)" if shown != value and before not in (None, value) else shown
 
 
-def contrast(before: object, after: object) -> tuple[str, str]:
+def format_contrast(before: object, after: object) -> tuple[str, str]:
     """Format the old and the new value of a field for one line. If they are cut, their first difference stays
     visible.
     """
@@ -123,7 +125,7 @@ def contrast(before: object, after: object) -> tuple[str, str]:
     return first, second
 
 
-def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
+def _simulate_update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
     """Return the definition of an app or pod before and after an update, both in Marathon's normalized form.
 
     `app` is what Marathon has now, and `definition` is the update. With `whole`, fields that the update omits get their
@@ -135,11 +137,11 @@ def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
     requested = without_ignored("pod" if is_pod(current) else "app", requested) | role
     kept = {} if whole else current
     if is_pod(current):
-        return _pod_update(current, {**kept, **requested, "id": current["id"]})
+        return _simulate_pod_update(current, {**kept, **requested, "id": current["id"]})
 
     try:
         old = parse_app(current)
-        new = _updated(old, requested, whole=whole)
+        new = _apply_update(old, requested, whole=whole)
     except ModelError:
         # A newer Marathon may accept what the model rejects, so compare the definitions as they are written.
         return current, {**kept, **requested}
@@ -150,12 +152,12 @@ def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
     # The model has dropped the fields of newer Marathons. Put them back as they are written: unknown fields, and known
     # ones that differ only in an unknown field inside them.
     for name in dict.fromkeys((*current, *requested)):
-        if name not in _KNOWN:
+        if name not in _KNOWN_FIELDS:
             pair = current.get(name), requested.get(name, kept.get(name))
         elif (
             name in requested
             and before.get(name) == after.get(name)
-            and _later(requested, name) != _later(current, name)
+            and _extract_unknown_in_field(requested, name) != _extract_unknown_in_field(current, name)
         ):
             pair = current.get(name), requested[name]
         else:
@@ -166,7 +168,7 @@ def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
     return before, after
 
 
-def _pod_update(current: Json, requested: Json) -> tuple[Json, Json]:
+def _simulate_pod_update(current: Json, requested: Json) -> tuple[Json, Json]:
     """Return a pod's normalized definition before and after an update. A pod is always replaced as a whole."""
     try:
         old = parse_pod(current)
@@ -180,29 +182,31 @@ def _pod_update(current: Json, requested: Json) -> tuple[Json, Json]:
     return before, pod_json(new) | {name: requested[name] for name in unknown_fields if name in requested}
 
 
-def _updated(old: App, definition: Json, *, whole: bool) -> App:
+def _apply_update(old: App, definition: Json, *, whole: bool) -> App:
     """Return the app after an update. As in Marathon, it keeps the service ports that it has been assigned."""
     names = [network.name for network in old.networks if network.name]
     new = update_app(old, definition, partial=not whole, network_name=names[0] if names else None)
     return keep_service_ports(old, new)
 
 
-def _later(value: Any, name: str) -> Any:
+def _extract_unknown_in_field(value: Any, name: str) -> Any:
     """Return the parts inside `value[name]` that the model does not know, or None if there are none."""
     inside = value[name] if isinstance(value, dict) and name in value else None
-    return _unknown(inside) if name not in _FREE else None
+    return _extract_unknown(inside) if name not in _FREE_FORM_FIELDS else None
 
 
-def _unknown(value: Any) -> Any:
+def _extract_unknown(value: Any) -> Any:
     """Return a JSON value reduced to the non-empty fields that the model does not know, or None if there are none."""
     if isinstance(value, list):
-        items = [_unknown(item) for item in value]
+        items = [_extract_unknown(item) for item in value]
         return items if any(items) else None
     if not isinstance(value, dict):
         return None
-    parts = {name: _later(value, name) if name in _KNOWN else part for name, part in value.items()}
+    parts = {
+        name: _extract_unknown_in_field(value, name) if name in _KNOWN_FIELDS else part for name, part in value.items()
+    }
     return {name: part for name, part in parts.items() if part} or None
 
 
-def _lines(definition: Json) -> list[str]:
+def _to_yaml_lines(definition: Json) -> list[str]:
     return yaml.safe_dump(definition, sort_keys=True, allow_unicode=True, width=1000).splitlines()

@@ -17,8 +17,8 @@ from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.diff import FieldChange, differences, masked
-from mesosctl.inspection.apps.kept_volumes import as_rolled_back, has_larger_volumes
+from mesosctl.inspection.apps.diff import FieldChange, list_differences, mask_secrets
+from mesosctl.inspection.apps.kept_volumes import add_volumes_of_failed_release, has_larger_volumes
 from mesosctl.inspection.apps.lookup import absolute, find
 from mesosctl.shared.marathon_model.answers.status import AppAnswer
 from mesosctl.support.frozen import frozen
@@ -54,7 +54,7 @@ class AppPast:
     """The events that did not create a version, such as crashes."""
 
 
-def past_of(connection: ClusterConnection, name: str, limit: int) -> AppPast:
+def fetch_history(connection: ClusterConnection, name: str, limit: int) -> AppPast:
     """Return the latest `limit` versions and events of the app or pod `name`.
 
     For one that has been destroyed, the result has only the events that Marathon still keeps. Raises NotFound if there
@@ -63,7 +63,7 @@ def past_of(connection: ClusterConnection, name: str, limit: int) -> AppPast:
     id = absolute(name)
     try:
         history = VersionHistory(connection.marathon, find(connection, id))
-        versions = tuple(history.versions(limit))
+        versions = tuple(history.describe_versions(limit))
         events = [event for event in history.events if event.answer.kind not in (*CHANGES, "deployed")]
     except NotFound:
         versions, events = (), connection.marathon.history(id)
@@ -84,22 +84,22 @@ class VersionHistory:
         """The names of the versions, the newest first."""
         self.events = marathon.history(self.id)
 
-        self.failed = self._versions_with(*_FAILURES)
+        self.failed = self._find_versions_with_events(*_FAILURES)
         """The versions whose instances have crashed, or whose deployment was cancelled."""
         failure = present.answer.last_task_failure if isinstance(present.answer, AppAnswer) else None
         # TASK_GONE does not count, because a host that has lost power says nothing about the version.
         if failure and failure.state != "TASK_GONE":
             self.failed.add(failure.version)
 
-    def _versions_with(self, *kinds: str) -> set[str]:
+    def _find_versions_with_events(self, *kinds: str) -> set[str]:
         return {event.answer.version for event in self.events if event.answer.kind in kinds and event.answer.version}
 
-    def definition(self, version: str) -> Spec:
+    def fetch_definition(self, version: str) -> Spec:
         if version not in self._definitions:
-            self._definitions[version] = specs.at_version(self._marathon, self._present, version)
+            self._definitions[version] = specs.fetch_version(self._marathon, self._present, version)
         return self._definitions[version]
 
-    def versions(self, limit: int) -> Iterator[SpecVersion]:
+    def describe_versions(self, limit: int) -> Iterator[SpecVersion]:
         """Yield the latest `limit` versions, the newest first, each compared with the version before it."""
         events_by_version = {
             event.answer.version: event.answer for event in self.events if event.answer.kind in CHANGES
@@ -107,11 +107,14 @@ class VersionHistory:
         for name, earlier in list(zip(self.names, [*self.names[1:], None], strict=False))[:limit]:
             event, changed_fields, change = events_by_version.get(name, EventAnswer()), list[FieldChange](), ""
             if earlier:
-                before, after = _as_written(self.definition(earlier)), _as_written(self.definition(name))
-                changed_fields = list(_leaves("", masked(before, before), masked(after, before)))
+                before, after = (
+                    _strip_generated_fields(self.fetch_definition(earlier)),
+                    _strip_generated_fields(self.fetch_definition(name)),
+                )
+                changed_fields = list(_diff_leaves("", mask_secrets(before, before), mask_secrets(after, before)))
                 if not changed_fields:
                     change = "restarted"
-                elif _same(before, after):
+                elif _is_same_except_instances(before, after):
                     change = "scaled"
                 else:
                     change = "changed"
@@ -129,7 +132,7 @@ class VersionHistory:
                 failed=name in self.failed,
             )
 
-    def named(self, text: str) -> str:
+    def find_version(self, text: str) -> str:
         """Return the name of the only version that contains `text`. Raises UsageError if there are none or several."""
         matches = [name for name in self.names if text in name]
         if len(matches) != 1:
@@ -139,7 +142,7 @@ class VersionHistory:
             raise UsageError(what, fix=f"see: mesosctl app history {self.id}")
         return matches[0]
 
-    def previous(self) -> str:
+    def choose_rollback_version(self) -> str:
         """Return the newest version that differs from the present one in more than the number of instances.
 
         Versions that failed and were then undone are skipped, so a second rollback never returns to them. Versions
@@ -147,28 +150,28 @@ class VersionHistory:
         difference. Raises MesosctlError if no version qualifies.
         """
         # Marathon may still have versions of an app with the same id that was destroyed.
-        created = max(self._versions_with("created"), default="")
+        created = max(self._find_versions_with_events("created"), default="")
         never_worked: list[Spec] = []
         # The consecutive versions, the newest first, that share the definition which is the best candidate so far.
         candidates: list[str] = []
         candidate_definition: Spec = {}
 
-        for name, definition in self._finished_versions():
+        for name, definition in self._iterate_finished_versions():
             if name < created:
                 break
 
             # A rollback suspends a new app whose first release has failed, so that definition has never worked.
             if specs.is_suspended_by_rollback(definition):
                 never_worked.append(definition)
-            if any(_same(suspended, definition) for suspended in never_worked):
+            if any(_is_same_except_instances(suspended, definition) for suspended in never_worked):
                 continue
 
-            if _same(self._present, definition):
+            if _is_same_except_instances(self._present, definition):
                 if candidates and not self.failed.intersection(candidates):
                     break
                 # Any candidates have failed and were undone by a return to this definition. Look further back.
                 candidates = []
-            elif candidates and not _same(candidate_definition, definition):
+            elif candidates and not _is_same_except_instances(candidate_definition, definition):
                 break
             else:
                 candidates.append(name)
@@ -181,68 +184,68 @@ class VersionHistory:
             )
         return candidates[0]
 
-    def _finished_versions(self) -> Iterator[tuple[str, Spec]]:
+    def _iterate_finished_versions(self) -> Iterator[tuple[str, Spec]]:
         """Yield the name and definition of each version whose deployment was not cancelled, the newest first.
 
         If a later release enlarged or added volumes and then failed, its rollback has kept those volumes. They are
         added to each earlier definition here, so that they do not look like a difference from the present one.
         """
-        unfinished = self._versions_with("cancelled")
+        unfinished = self._find_versions_with_events("cancelled")
         has_volumes = specs.has_volumes(self._present)
         grew_and_failed: list[Spec] = []
         for later, name in pairwise(["", *self.names]):
             if has_volumes and later in self.failed:
-                failed = self.definition(later)
-                was_undone = later in unfinished or not _same(self._present, failed)
-                if was_undone and has_larger_volumes(failed, self.definition(name)):
+                failed = self.fetch_definition(later)
+                was_undone = later in unfinished or not _is_same_except_instances(self._present, failed)
+                if was_undone and has_larger_volumes(failed, self.fetch_definition(name)):
                     grew_and_failed.append(failed)
             if name in unfinished:
                 continue
 
-            definition = self.definition(name)
+            definition = self.fetch_definition(name)
             for failed in grew_and_failed:
-                definition = as_rolled_back(definition, failed, self._present)
+                definition = add_volumes_of_failed_release(definition, failed, self._present)
             yield name, definition
 
-    def restored(self, version: str) -> Spec:
+    def make_rollback_definition(self, version: str) -> Spec:
         """Return the definition of a version, with the present number of instances.
 
         Raises RefusedError if returning to it would release the app's persistent volumes.
         """
-        earlier = self.definition(version)
+        earlier = self.fetch_definition(version)
         if specs.has_volumes(self._present) and not specs.has_volumes(earlier):
             raise RefusedError(
                 f"{self.id} had no persistent volumes in version {version}: rolling back would release them"
             )
-        return _in_place_of(self._present, earlier)
+        return _make_replacement(self._present, earlier)
 
 
-def _in_place_of(present: Spec, other: Spec) -> Spec:
+def _make_replacement(present: Spec, other: Spec) -> Spec:
     """Return `other` as it would be sent to replace `present`, from which it inherits the number of instances."""
-    return specs.replacement(present, specs.with_instances(other, specs.instances_of(present)))
+    return specs.build_replacement(present, specs.with_instances(other, specs.instances_of(present)))
 
 
-def _same(first: Spec, second: Spec) -> bool:
+def _is_same_except_instances(first: Spec, second: Spec) -> bool:
     """Return whether two definitions differ at most in the number of instances."""
-    first = _as_written(first)
-    return not differences(_in_place_of(first, second), first, whole=True)
+    first = _strip_generated_fields(first)
+    return not list_differences(_make_replacement(first, second), first, whole=True)
 
 
-def _as_written(definition: Spec) -> Spec:
+def _strip_generated_fields(definition: Spec) -> Spec:
     """Return a definition without the status fields that Marathon adds and the labels that mesosctl adds."""
     return specs.without_labels(specs.definition_of(definition), *specs.OWN_LABELS)
 
 
-def _leaves(path: str, before: Any, after: Any) -> Iterator[FieldChange]:
+def _diff_leaves(path: str, before: Any, after: Any) -> Iterator[FieldChange]:
     """Yield the innermost differences between two JSON values, with paths such as `env.MODE` instead of `env`."""
     # A missing or empty value counts as an empty mapping, so that each added or removed key is listed.
     before_fields, after_fields = before or {}, after or {}
     are_mappings = isinstance(before_fields, dict) and isinstance(after_fields, dict)
     if are_mappings and (before or after):
         for name in {**before_fields, **after_fields}:
-            yield from _leaves(f"{path}.{name}".lstrip("."), before_fields.get(name), after_fields.get(name))
+            yield from _diff_leaves(f"{path}.{name}".lstrip("."), before_fields.get(name), after_fields.get(name))
     elif isinstance(before, list) and isinstance(after, list) and len(before) == len(after):
         for number, pair in enumerate(zip(before, after, strict=True)):
-            yield from _leaves(f"{path}.{number}", *pair)
+            yield from _diff_leaves(f"{path}.{number}", *pair)
     elif before != after:
         yield FieldChange(path, before, after)

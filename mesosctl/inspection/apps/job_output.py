@@ -71,7 +71,7 @@ class RunOutput:
                     self._tell_once(run.message)
             time.sleep(EVERY)
 
-    def copy(self, task: str) -> None:
+    def copy_new_output(self, task: str) -> None:
         """Write whatever is new in a task's stdout and stderr since the last call. Raises MarathonError."""
         for name in STREAMS:
             while True:
@@ -96,7 +96,7 @@ class RunOutput:
                 continue
             has_ended = task is not run.tasks[-1] or run.status not in (RunState.STARTING, RunState.ACTIVE)
             try:
-                self.copy(task.id)
+                self.copy_new_output(task.id)
             except MarathonError as error:
                 # The files of a task that is still starting may not exist yet. The next poll tries again.
                 if has_ended:

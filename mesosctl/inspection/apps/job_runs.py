@@ -51,7 +51,7 @@ def list_jobs(connection: ClusterConnection) -> list[JobStatus]:
     return JobClient(connection.marathon).jobs("schedules", "activeRuns", "history")
 
 
-def job_with_runs(connection: ClusterConnection, id: str) -> JobStatus:
+def fetch_job_with_runs(connection: ClusterConnection, id: str) -> JobStatus:
     """Return a job with its active runs and its history. Raises NotFound."""
     return JobClient(connection.marathon).job(id, "activeRuns", "history")
 
@@ -71,45 +71,45 @@ def copy_output(
     With `follow`, continue until the run has finished; a run without a task yet then qualifies too. Otherwise copy only
     the run's last task. `lines` and `tell` are as in `RunOutput`. Raises MesosctlError.
     """
-    runs = (run for run in reversed(runs_of(job_with_runs(connection, id))) if run_id in (None, run.id))
+    runs = (run for run in reversed(merge_runs(fetch_job_with_runs(connection, id))) if run_id in (None, run.id))
     run = next((run for run in runs if run.tasks or (follow and not run.has_ended)), None)
     if run is None or run.id is None:
         what = f"{id} has no output for run {run_id}" if run_id else f"{id} has no output yet: no run has been launched"
-        raise MesosctlError(what, fix=f"see: {connection.command(f'history {id}', 'job')}")
+        raise MesosctlError(what, fix=f"see: {connection.format_command(f'history {id}', 'job')}")
 
     output = RunOutput(JobClient(connection.marathon), id, write, tell, lines)
     if follow:
         output.follow(run.id)
     else:
-        output.copy(run.tasks[-1])
+        output.copy_new_output(run.tasks[-1])
 
 
-def runs_of(job: JobStatus) -> list[ListedRun]:
+def merge_runs(job: JobStatus) -> list[ListedRun]:
     """Return all of a job's runs, the oldest first. The job must have been fetched with `activeRuns` and `history`."""
     history = job.history or RunHistory()
     runs = [
-        *map(_active, job.active_runs),
-        *(_finished(run, RunState.SUCCESS) for run in history.successful_finished_runs),
-        *(_finished(run, RunState.FAILED) for run in history.failed_finished_runs),
-        *map(_missed, history.missed_runs),
+        *map(_convert_active_run, job.active_runs),
+        *(_convert_finished_run(run, RunState.SUCCESS) for run in history.successful_finished_runs),
+        *(_convert_finished_run(run, RunState.FAILED) for run in history.failed_finished_runs),
+        *map(_convert_missed_times, history.missed_runs),
     ]
     return sorted(runs, key=lambda run: run.created_at)
 
 
-def last_result(job: JobStatus) -> ListedRun | None:
+def find_last_result(job: JobStatus) -> ListedRun | None:
     """Return the latest run that has finished or was missed, or None."""
-    return next((run for run in reversed(runs_of(job)) if run.has_ended), None)
+    return next((run for run in reversed(merge_runs(job)) if run.has_ended), None)
 
 
-def trouble(job: JobStatus) -> str:
+def describe_trouble(job: JobStatus) -> str:
     """Return why the job's current run is waiting, or else why its last run failed or was missed. "" if all is well."""
     if job.active_runs and job.active_runs[0].message:
         return job.active_runs[0].message
-    last = last_result(job)
+    last = find_last_result(job)
     return last.message if last and last.status != RunState.SUCCESS else ""
 
 
-def _active(run: RunStatus) -> ListedRun:
+def _convert_active_run(run: RunStatus) -> ListedRun:
     return ListedRun(
         id=run.id,
         status=run.status,
@@ -121,11 +121,11 @@ def _active(run: RunStatus) -> ListedRun:
     )
 
 
-def _finished(run: FinishedRun, state: RunState) -> ListedRun:
+def _convert_finished_run(run: FinishedRun, state: RunState) -> ListedRun:
     return ListedRun(status=state, **msgspec.structs.asdict(run))
 
 
-def _missed(times: MissedTimes) -> ListedRun:
+def _convert_missed_times(times: MissedTimes) -> ListedRun:
     return ListedRun(
         status=RunState.MISSED,
         created_at=times.planned_at,

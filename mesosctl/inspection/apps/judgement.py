@@ -4,7 +4,7 @@ A release is a deployment of new code or configuration. It works once its instan
 their URLs. While a command waits for that, it passes each "snapshot" (the apps' state at one poll) to a `Judgement`.
 
 A "symptom" is a sign of trouble, such as repeated crashes or an instance that cannot be placed. Our Marathon measures
-the symptoms, and the shared function `release_failure` decides whether they amount to a failure. Apache's Marathon and
+the symptoms, and the shared function `find_release_failure` decides whether they amount to a failure. Apache's Marathon and
 ours before 0.4 measure none, so for them the symptoms are derived from the snapshots here.
 """
 
@@ -21,7 +21,7 @@ from mesosctl.clients.state import AppState, Instance, TaskFailure
 from mesosctl.inspection.apps.waiting import DeploymentError, Snapshot
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Symptom, SymptomKind, WaitsFor
 from mesosctl.shared.marathon_model.answers.ports import AppPort
-from mesosctl.shared.marathon_model.answers.release import ReleaseFailure, release_failure
+from mesosctl.shared.marathon_model.answers.release import ReleaseFailure, find_release_failure
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 
 _INTERVAL, _DELAY = 60, 15
@@ -68,7 +68,7 @@ class Judgement:
 
     def check(self, snapshot: Snapshot) -> None:
         """Raise ReleaseFailed if the symptoms of any app in this snapshot show that its release has failed."""
-        observed = self._observer.symptoms(snapshot)
+        observed = self._observer.observe(snapshot)
         if snapshot.outage:
             return
 
@@ -80,16 +80,16 @@ class Judgement:
 
             measured = app.diagnosis.symptoms if app.diagnosis else None
             symptoms = observed[id] if measured is None else measured
-            if not self.unserved(app):
+            if not self.list_blocking_urls(app):
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)
             symptoms += tuple(port.symptom for port in self._awaited_ports(app) if port.symptom)
 
-            checks = _health_checks(self._definitions.get(id, {}))
+            checks = _list_health_checks(self._definitions.get(id, {}))
             grace = max((check.get("gracePeriodSeconds") or 0 for check in checks), default=0)
-            if failure := release_failure(symptoms, patience=self._patience, since=snapshot.begun, grace=grace):
+            if failure := find_release_failure(symptoms, patience=self._patience, since=snapshot.begun, grace=grace):
                 raise ReleaseFailed(id, failure)
 
-    def unserved(self, app: AppState) -> list[AppUrl]:
+    def list_blocking_urls(self, app: AppState) -> list[AppUrl]:
         """Return the app's URLs that are not served, and that keep its release from succeeding."""
         urls = app.required_urls(UrlState.NOT_SERVED)
         return [url for url in urls if url.reason in _ABOUT_TASKS] if app.id in self._known_unserved else urls
@@ -117,7 +117,7 @@ class _SymptomObserver:
         self._crashed: dict[str, set[tuple[str, str]]] = defaultdict(set)
         """The task id and time of each crash that has been seen, by app id."""
 
-    def symptoms(self, snapshot: Snapshot) -> dict[str, tuple[Symptom, ...]]:
+    def observe(self, snapshot: Snapshot) -> dict[str, tuple[Symptom, ...]]:
         """Return the symptoms of each app in the next snapshot, by app id."""
         self._earlier, self._since = self._since, {}
         # Start all durations over after an outage, because a new leader needs time for offers and health checks again.
@@ -127,29 +127,33 @@ class _SymptomObserver:
         # While any instance starts or stops, an unplaced one is no symptom: it may soon get room, or its turn.
         is_moving = any(map(_is_moving, snapshot.apps.values()))
         return {
-            id: (*self._crashes(snapshot, app), *self._health(app), *self._placement(snapshot, app, is_moving))
+            id: (
+                *self._observe_crashes(snapshot, app),
+                *self._observe_health(app),
+                *self._observe_placement(snapshot, app, is_moving),
+            )
             for id, app in snapshot.apps.items()
         }
 
-    def _lasted(self, *symptom: str) -> float:
+    def _track_duration(self, *symptom: str) -> float:
         """Record that the symptom with this key is present, and return for how many seconds it has been."""
         self._since[symptom] = self._earlier.get(symptom, self._clock())
         return self._clock() - self._since[symptom]
 
-    def _crashes(self, snapshot: Snapshot, app: AppState) -> Iterator[Symptom]:
+    def _observe_crashes(self, snapshot: Snapshot, app: AppState) -> Iterator[Symptom]:
         """Yield a symptom with the number of crashes, if a task of the app has failed."""
-        if not (failure := snapshot.failure(app)):
+        if not (failure := snapshot.find_failure(app)):
             return
         if app.diagnosis:
             crashes = app.crash_loop.in_a_row if app.crash_loop else 0
         else:
             self._crashed[app.id].add((failure.task, failure.at))
             crashes = len(self._crashed[app.id])
-        yield _crash_symptom(failure, crashes)
+        yield _make_crash_symptom(failure, crashes)
 
-    def _health(self, app: AppState) -> Iterator[Symptom]:
+    def _observe_health(self, app: AppState) -> Iterator[Symptom]:
         """Yield a symptom for each new, running instance that has not passed its health checks."""
-        checks = _health_checks(self._definitions.get(app.id, {}))
+        checks = _list_health_checks(self._definitions.get(app.id, {}))
         for instance in filter(_is_unproven, app.instances if app.checked else ()):
             is_diagnosed = app.status == AppStatus.UNHEALTHY and app.cause
             unanswered = f"no health check has passed on {instance.host}"
@@ -158,8 +162,8 @@ class _SymptomObserver:
             yield Symptom(
                 kind=SymptomKind.HEALTH_CHECK,
                 reason=app.cause if is_diagnosed else unanswered,
-                seconds=self._lasted("health", *instance.tasks),
-                start_seconds=max((_delay(check, instance) for check in checks), default=0),
+                seconds=self._track_duration("health", *instance.tasks),
+                start_seconds=max((_get_initial_delay(check, instance) for check in checks), default=0),
                 interval_seconds=max((check.get("intervalSeconds") or _INTERVAL for check in checks), default=0),
                 task_id=instance.task,
                 host=instance.host,
@@ -167,11 +171,11 @@ class _SymptomObserver:
                 fix="if it needs longer to start, set gracePeriodSeconds in its health check",
             )
 
-    def _placement(self, snapshot: Snapshot, app: AppState, is_moving: bool) -> Iterator[Symptom]:
+    def _observe_placement(self, snapshot: Snapshot, app: AppState, is_moving: bool) -> Iterator[Symptom]:
         """Yield a symptom if Marathon cannot place an instance of the app, and nothing is happening that may change
         that.
         """
-        obstacle = snapshot.obstacle(app)
+        obstacle = snapshot.describe_obstacle(app)
         cause = app.diagnosis.cause if app.diagnosis else ""
         if not obstacle or is_moving:
             return
@@ -182,11 +186,11 @@ class _SymptomObserver:
         fix = ""
         if app.outdated and cause in ("resources", "ports", "no-offers"):
             fix = "request fewer resources, add an agent, or let old instances stop first: lower minimumHealthCapacity"
-        seconds = self._lasted("placement", app.summary, app.id)
+        seconds = self._track_duration("placement", app.summary, app.id)
         yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle, seconds=seconds, fix=fix)
 
 
-def _crash_symptom(last: TaskFailure, crashes: int) -> Symptom:
+def _make_crash_symptom(last: TaskFailure, crashes: int) -> Symptom:
     return Symptom(
         kind=SymptomKind.CRASHES,
         reason=f"crashed {crashes} times in a row, last with {last}",
@@ -211,13 +215,13 @@ def _is_moving(app: AppState) -> bool:
     )
 
 
-def _health_checks(spec: Spec) -> list[dict[str, Any]]:
+def _list_health_checks(spec: Spec) -> list[dict[str, Any]]:
     if is_pod(spec):
         return [container["healthCheck"] for container in spec["containers"] if container.get("healthCheck")]
     return list(spec.get("healthChecks") or ())
 
 
-def _delay(check: Mapping[str, Any], instance: Instance) -> float:
+def _get_initial_delay(check: Mapping[str, Any], instance: Instance) -> float:
     """Return the seconds before a health check first runs.
 
     Marathon starts the checks that it runs itself immediately. Those that an agent runs wait for `delaySeconds`.

@@ -21,20 +21,20 @@ from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_s
 from mesosctl.shared.marathon_model.volume_names import with_volume_names_of
 
 
-def keeping_volumes(marathon: MarathonClient, earlier: Spec, present: Spec) -> Spec:
+def add_kept_volumes(marathon: MarathonClient, earlier: Spec, present: Spec) -> Spec:
     """Return the definition `earlier`, with the volumes that the instances have gained or that have grown since.
 
     This is the same definition that cancelling the deployment would leave.
     """
-    old, new = _resident(earlier), _resident(present)
+    old, new = _parse_if_persistent(earlier), _parse_if_persistent(present)
     if old is None or new is None or defined_sizes(old) == defined_sizes(new):
         return earlier
-    return _with_volumes(earlier, with_kept_volumes(old, new, _existing(marathon, new.id)))
+    return _with_volumes(earlier, with_kept_volumes(old, new, _fetch_existing_sizes(marathon, new.id)))
 
 
-def as_rolled_back(earlier: Spec, failed: Spec, present: Spec) -> Spec:
+def add_volumes_of_failed_release(earlier: Spec, failed: Spec, present: Spec) -> Spec:
     """Return the definition `earlier`, with those volumes of the `failed` release that `present` still has."""
-    old, new, now = _resident(earlier), _resident(failed), _resident(present)
+    old, new, now = _parse_if_persistent(earlier), _parse_if_persistent(failed), _parse_if_persistent(present)
     if old is None or new is None or now is None:
         return earlier
     return _with_volumes(earlier, with_kept_volumes(old, new, defined_sizes(now)))
@@ -57,7 +57,7 @@ def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
         return written
 
     written = specs.without_labels(written, KEPT_VOLUMES)
-    old, new = _resident(present), _resident(written)
+    old, new = _parse_if_persistent(present), _parse_if_persistent(written)
     if old is None or new is None:
         return written
 
@@ -74,7 +74,7 @@ def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
 
 def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
     """Return a message for each volume that is larger in `restored` than in `earlier`, or that is new in it."""
-    old, new = _resident(earlier), _resident(restored)
+    old, new = _parse_if_persistent(earlier), _parse_if_persistent(restored)
     if old is None or new is None:
         return []
 
@@ -82,7 +82,7 @@ def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
     # A rollback by an older Marathon sets no label, so the user has to keep the volume in the file.
     reminder = "" if is_labelled else ", which has to stay in its file"
     return [
-        _keeps(new, name, sizes.get(name, 0)) + reminder
+        _describe_kept_volume(new, name, sizes.get(name, 0)) + reminder
         for name, size in defined_sizes(new).items()
         if size > sizes.get(name, 0)
     ]
@@ -92,14 +92,17 @@ def describe_beyond_file(written: Spec, present: Spec) -> list[str]:
     """Return a message for each volume that `with_volumes_of_rollbacks` enlarges or adds in a file's definition."""
     if KEPT_VOLUMES not in specs.labels_of(present):
         return []
-    kept = _resident(with_volumes_of_rollbacks(written, present))
+    kept = _parse_if_persistent(with_volumes_of_rollbacks(written, present))
     if kept is None:
         return []
     floors = sizes_before(kept.labels)
-    return [f"{_keeps(kept, name, floor)}, from a release that was rolled back" for name, floor in floors.items()]
+    return [
+        f"{_describe_kept_volume(kept, name, floor)}, from a release that was rolled back"
+        for name, floor in floors.items()
+    ]
 
 
-def _keeps(spec: RunSpec, name: str, size_before: int) -> str:
+def _describe_kept_volume(spec: RunSpec, name: str, size_before: int) -> str:
     if not size_before:
         return f"{spec.id} keeps its new volume {name}"
     return f"{spec.id} keeps its volume {shown_names(spec)[name]} at {defined_sizes(spec)[name]} MB"
@@ -110,13 +113,17 @@ def describe_kept_now(marathon: MarathonClient, earlier: Spec) -> list[str]:
     `earlier`.
     """
     try:
-        return describe_kept(earlier, specs.current(marathon, earlier["id"])) if specs.has_volumes(earlier) else []
+        return (
+            describe_kept(earlier, specs.fetch_definition(marathon, earlier["id"]))
+            if specs.has_volumes(earlier)
+            else []
+        )
     except NotFound:
         return []
 
 
-def volume_names(spec: Spec) -> list[str]:
-    resident = _resident(spec)
+def list_volume_names(spec: Spec) -> list[str]:
+    resident = _parse_if_persistent(spec)
     return list(defined_sizes(resident)) if resident else []
 
 
@@ -142,7 +149,7 @@ def _with_volumes(spec: Spec, kept: RunSpec) -> Spec:
     return {**spec, **labels, "container": {**spec["container"], "volumes": app_json(kept)["container"]["volumes"]}}
 
 
-def _resident(spec: Spec) -> RunSpec | None:
+def _parse_if_persistent(spec: Spec) -> RunSpec | None:
     """Return the parsed app or pod, or None if it has no persistent volumes or cannot be parsed."""
     if not specs.has_volumes(spec):
         return None
@@ -154,7 +161,7 @@ def _resident(spec: Spec) -> RunSpec | None:
         return None
 
 
-def _existing(marathon: MarathonClient, id: str) -> VolumeSizes:
+def _fetch_existing_sizes(marathon: MarathonClient, id: str) -> VolumeSizes:
     """Return the size of each volume that the app's instances really have, by name. The largest instance counts."""
     try:
         sites = [resident.site for resident in Residents(marathon).list() if resident.app == id and resident.site]

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Document, ShownSpec, Spec
 from mesosctl.clients.marathon import STATE
-from mesosctl.clients.state import AppState, states
+from mesosctl.clients.state import AppState, build_states
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.support.frozen import frozen
 
@@ -38,17 +38,19 @@ def list_apps(connection: ClusterConnection, *, label: str | None, part: str | N
     if label:
         pods = [pod for pod in pods if specs.has_labels(specs.labels_of(pod.spec), label)]
 
-    states_by_id = states((*apps, *pods), marathon.queue(), marathon.deployments() if pods else ())
-    return [_listed(workload, states_by_id[workload.id]) for workload in (*apps, *pods)]
+    states_by_id = build_states((*apps, *pods), marathon.queue(), marathon.deployments() if pods else ())
+    return [_make_row(workload, states_by_id[workload.id]) for workload in (*apps, *pods)]
 
 
-def _listed(shown: ShownSpec, state: AppState) -> ListedApp:
+def _make_row(shown: ShownSpec, state: AppState) -> ListedApp:
     spec = shown.spec
-    cpus, mem = _amount(spec, "cpus"), _amount(spec, "mem")
-    return ListedApp(state=state, kind=shown.kind, cpus=cpus, mem=mem, runs=_runs(spec), document=shown.document)
+    cpus, mem = _sum_resource(spec, "cpus"), _sum_resource(spec, "mem")
+    return ListedApp(
+        state=state, kind=shown.kind, cpus=cpus, mem=mem, runs=_describe_what_runs(spec), document=shown.document
+    )
 
 
-def _amount(spec: Spec, resource: str) -> float:
+def _sum_resource(spec: Spec, resource: str) -> float:
     """Return how much of a resource one instance needs. For a pod, that is the sum of its containers and its
     executor.
     """
@@ -56,7 +58,7 @@ def _amount(spec: Spec, resource: str) -> float:
     return float(sum(part.get(resource, 0) for part in (*parts, spec.get("executorResources") or {})))
 
 
-def _runs(spec: Spec) -> str:
+def _describe_what_runs(spec: Spec) -> str:
     if specs.is_pod(spec):
         return "pod: " + ", ".join(str(container.get("name")) for container in spec["containers"])
     container = spec.get("container") or {}

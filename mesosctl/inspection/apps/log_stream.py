@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.logs import STREAMS, FileTail, LogSource, TaskLogs, explained
+from mesosctl.inspection.apps.logs import STREAMS, FileTail, LogSource, TaskLogs, add_advice
 from mesosctl.shared.marathon_model.answers.task_output import is_chatter
 from mesosctl.support.frozen import frozen
 
@@ -53,7 +53,7 @@ class LogStream:
         self._failures: Counter[str] = Counter()
         """The number of failed attempts in a row to read each task's files, by task id."""
 
-        sources = self._sources()
+        sources = self._list_sources()
         self._seen = {source.task.task for source in sources}
         self._present = [source for source in sources if not source.ended]
         self._first = [*self._present, *(source for source in sources if source.crashed)] or sources[:1]
@@ -69,17 +69,17 @@ class LogStream:
     def has_failed(self) -> bool:
         return bool(self._failures)
 
-    def last(self, count: int) -> Iterator[LogLines | MesosctlError]:
+    def read_last_lines(self, count: int) -> Iterator[LogLines | MesosctlError]:
         """Yield the last `count` lines of each file of each task. The output of a crashed task comes at the end."""
         for source in self._first:
             try:
-                for number, reader in enumerate(self._start(source)):
+                for number, reader in enumerate(self._open_readers(source)):
                     lines = reader.last(count)
-                    yield self._lines(source, number, lines if self._follows else lines + reader.end())
+                    yield self._make_log_lines(source, number, lines if self._follows else lines + reader.end())
             except MesosctlError as error:
                 # The agent may not know a task that is still staging. When following, it is tried again later.
                 if not self._follows or not source.task.young:
-                    yield explained(error)
+                    yield add_advice(error)
                 # The sandbox of an ended task may have been deleted. If others run, that does not make the command
                 # fail.
                 if self._present and source.ended:
@@ -87,7 +87,7 @@ class LogStream:
                 else:
                     self._failures[source.task.task] = PATIENCE
 
-    def following(self) -> Iterator[LogLines | MesosctlError]:
+    def follow_new_lines(self) -> Iterator[LogLines | MesosctlError]:
         """Yield new lines forever, also from tasks that start later. Call `read_last_lines` first."""
         while True:
             running = None
@@ -95,42 +95,42 @@ class LogStream:
                 running = self._open_new_tasks()
                 del self._failures[_MARATHON]
             except MesosctlError as error:
-                yield from self._once(_MARATHON, error)
+                yield from self._report_if_persistent(_MARATHON, error)
 
             for source in list(self._open):
-                yield from self._more(source)
+                yield from self._read_new_lines(source)
                 if running is not None and source.task.task not in running:
                     for number, reader in enumerate(self._open.pop(source)):
-                        yield self._lines(source, number, reader.end())
+                        yield self._make_log_lines(source, number, reader.end())
             time.sleep(EVERY)
 
-    def _more(self, source: LogSource) -> Iterator[LogLines | MesosctlError]:
+    def _read_new_lines(self, source: LogSource) -> Iterator[LogLines | MesosctlError]:
         try:
             for number, reader in enumerate(self._open[source]):
-                yield self._lines(source, number, reader.more())
+                yield self._make_log_lines(source, number, reader.more())
             del self._failures[source.task.task]
         except MesosctlError as error:
-            yield from self._once(source.task.task, error)
+            yield from self._report_if_persistent(source.task.task, error)
 
     def _open_new_tasks(self) -> set[str]:
         """Start reading the tasks that have appeared since the last poll, and return the ids of all that have not
         ended.
         """
-        sources = self._sources()
+        sources = self._list_sources()
         for source in sources:
             if source.task.task not in self._seen:
-                self._start(source)
+                self._open_readers(source)
         return {source.task.task for source in sources if not source.ended}
 
-    def _sources(self) -> list[LogSource]:
-        return [source for source in self._logs.sources(self._id) if self._part in source.task.task]
+    def _list_sources(self) -> list[LogSource]:
+        return [source for source in self._logs.list_sources(self._id) if self._part in source.task.task]
 
-    def _start(self, source: LogSource) -> list[FileTail]:
-        self._open[source] = [self._logs.reader(self._id, source.task, name) for name in self._names]
+    def _open_readers(self, source: LogSource) -> list[FileTail]:
+        self._open[source] = [self._logs.open_file(self._id, source.task, name) for name in self._names]
         self._seen.add(source.task.task)
         return self._open[source]
 
-    def _lines(self, source: LogSource, file_number: int, lines: Sequence[str]) -> LogLines:
+    def _make_log_lines(self, source: LogSource, file_number: int, lines: Sequence[str]) -> LogLines:
         """Wrap lines from a file as `LogLines`, after removing the executor's own messages from stderr."""
         is_default_stderr = self._names == STREAMS and STREAMS[file_number] == "stderr"
         # If the user has asked for a file by name, it is shown unfiltered.
@@ -140,11 +140,11 @@ class LogStream:
         needs_label = self._follows or len(self._present) > 1 or (source.crashed and len(self._first) > 1)
         return LogLines(source=source, file_number=file_number, lines=lines, needs_label=needs_label)
 
-    def _once(self, task: str, error: MesosctlError) -> Iterator[MesosctlError]:
+    def _report_if_persistent(self, task: str, error: MesosctlError) -> Iterator[MesosctlError]:
         """Count a failure, and yield its error only when it has occurred `PATIENCE` times in a row.
 
         The first failures are expected for a new task, because its agent learns of it later than Marathon does.
         """
         self._failures[task] += 1
         if self._failures[task] == PATIENCE:
-            yield explained(error)
+            yield add_advice(error)

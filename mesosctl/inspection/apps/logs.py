@@ -17,7 +17,7 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.sandbox import Agents, SandboxError, Tail
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
-from mesosctl.shared.marathon_model.answers.task_output import SEARCHED_LINES, own_lines
+from mesosctl.shared.marathon_model.answers.task_output import SEARCHED_LINES, strip_executor_lines
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 
@@ -92,7 +92,7 @@ class TaskLogs:
         self._is_served = False
         """Whether files are read through Marathon. `list_sources` finds that out."""
 
-    def sources(self, id: str) -> list[LogSource]:
+    def list_sources(self, id: str) -> list[LogSource]:
         """Return the app's current tasks, followed by those that have ended, the newest first. Raises NotFound.
 
         The task that failed last is marked as `crashed` if that was recent, if the app keeps crashing, or if it has no
@@ -102,59 +102,61 @@ class TaskLogs:
         self._is_served = listed is not None and not self._direct
 
         try:
-            state = specs.state_of(self._marathon, specs.shown(self._marathon, id))
+            state = specs.state_of(self._marathon, specs.fetch_app_or_pod(self._marathon, id))
         except NotFound:
             if not listed:
                 raise
             # The app was destroyed, perhaps by a rollback, but Marathon still knows its tasks.
-            return [_source(task, crashed=False) for task in listed]
+            return [_make_source(task, crashed=False) for task in listed]
 
         failure = state.failure
         is_worth_showing = failure and (state.crash_loop or not state.instances or failure.age < RECENT_SECONDS)
         if listed is None:
             # This Marathon does not serve logs. The only ended task that it reports is the last one that failed.
             ended = [LogSource(failure.instance, "", True, bool(is_worth_showing))] if failure and failure.agent else []
-            return [*_present(state), *ended]
+            return [*_list_current_sources(state), *ended]
 
         failed = (task for task in listed if task.ended and failure and failure.task in (task.task_id, task.instance))
         crashed = next(failed, None) if is_worth_showing else None
-        return [_source(task, crashed=task is crashed) for task in listed]
+        return [_make_source(task, crashed=task is crashed) for task in listed]
 
-    def reader(self, id: str, task: Instance, name: str) -> FileTail:
+    def open_file(self, id: str, task: Instance, name: str) -> FileTail:
         """Return a reader for the file `name` in the sandbox of a task that `list_sources` has returned."""
 
-        def at_agent() -> Tail:
-            return Tail(self._agents().of(task), task, name)
+        def open_on_agent() -> Tail:
+            return Tail(self._agents().connect_to_agent(task), task, name)
 
         return (
-            _ServedTail(self._marathon, id, task, name, at_agent) if self._is_served and name in STREAMS else at_agent()
+            _ServedTail(self._marathon, id, task, name, open_on_agent)
+            if self._is_served and name in STREAMS
+            else open_on_agent()
         )
 
-    def excerpt(self, id: str, instance: Instance) -> LogExcerpt:
+    def read_excerpt(self, id: str, instance: Instance) -> LogExcerpt:
         """Return the last lines of an instance's stdout and stderr, or the error that prevents reading them.
 
         Both are read because programs differ in where they write a fatal error. If the instance is not found, the task
         that crashed last is used.
         """
         try:
-            sources = self.sources(id)
+            sources = self.list_sources(id)
             tasks = [source for source in sources if source.task.task in instance.tasks]
             chosen = tasks or [source for source in sources if source.crashed]
-            ends = (self._own_end(id, source, name) for source in chosen for name in STREAMS)
+            ends = (self._read_file_end(id, source, name) for source in chosen for name in STREAMS)
             return LogExcerpt(files=tuple(end for end in ends if end.lines))
         except MesosctlError as error:
             return LogExcerpt(error=error)
 
-    def _own_end(self, id: str, source: LogSource, name: str) -> FileEnd:
+    def _read_file_end(self, id: str, source: LogSource, name: str) -> FileEnd:
         """Return the last few lines that the task itself has written to a file, with long lines cut."""
-        reader = self.reader(id, source.task, name)
-        task_lines = own_lines([*reader.last(SEARCHED_LINES), *reader.end()])
+        reader = self.open_file(id, source.task, name)
+        task_lines = strip_executor_lines([*reader.last(SEARCHED_LINES), *reader.end()])
         return FileEnd(
             name=name, source=source, lines=tuple(line[:EXCERPT_COLUMNS] for line in task_lines[-EXCERPT_LINES:])
         )
 
 
-def explained(error: MesosctlError) -> MesosctlError:
+def add_advice(error: MesosctlError) -> MesosctlError:
     """Return the error, with advice added if it is about an agent whose host name cannot be resolved."""
     if not isinstance(error, TransportError) or error.fix or error.cause != "unresolvable":
         return error
@@ -181,9 +183,9 @@ class _ServedTail:
 
     def last(self, lines: int) -> list[str]:
         try:
-            return self._lines(self._read(tail=lines))
+            return self._consume_part(self._read(tail=lines))
         except MarathonError as refusal:
-            return self._instead(refusal, lambda tail: tail.last(lines))
+            return self._fall_back_to_agent(refusal, lambda tail: tail.last(lines))
 
     def more(self) -> list[str]:
         """Return the complete lines that have been added since the last call. Raises MarathonError."""
@@ -196,7 +198,7 @@ class _ServedTail:
                 part = self._read(offset=self._offset or 0)
             except MarathonError as refusal:
                 if self._offset is None:
-                    return self._instead(refusal, Tail.more)
+                    return self._fall_back_to_agent(refusal, Tail.more)
                 # Do not lose what has been read. If the error persists, the next call raises it.
                 if lines:
                     return lines
@@ -205,7 +207,7 @@ class _ServedTail:
             if part.size < (self._offset or 0):  # the file was rotated
                 self._offset, self._rest = 0, ""
                 continue
-            lines += self._lines(part)
+            lines += self._consume_part(part)
             if not part.data or part.next_offset >= part.size:
                 return lines
 
@@ -215,13 +217,13 @@ class _ServedTail:
             return self._agent.end()
         return [rest] if rest else []
 
-    def _lines(self, part: LogPart) -> list[str]:
+    def _consume_part(self, part: LogPart) -> list[str]:
         """Advance past a piece of the file, and return the lines that it completes."""
         self._offset = part.next_offset
         *lines, self._rest = (self._rest + part.data).split("\n")
         return lines
 
-    def _instead(self, refusal: MarathonError, read: Callable[[Tail], list[str]]) -> list[str]:
+    def _fall_back_to_agent(self, refusal: MarathonError, read: Callable[[Tail], list[str]]) -> list[str]:
         """Switch to reading from the agent, and return the result of `read`. If that fails too, raise Marathon's
         error.
         """
@@ -234,7 +236,7 @@ class _ServedTail:
         return lines
 
 
-def _present(state: AppState) -> list[LogSource]:
+def _list_current_sources(state: AppState) -> list[LogSource]:
     """Return a source for each task of the app's instances. A pod's task ids contain the names of its containers."""
     sources: list[LogSource] = []
     for instance in state.instances:
@@ -245,6 +247,6 @@ def _present(state: AppState) -> list[LogSource]:
     return sources
 
 
-def _source(listed: LogSourceAnswer, *, crashed: bool) -> LogSource:
+def _make_source(listed: LogSourceAnswer, *, crashed: bool) -> LogSource:
     task = Instance(listed.task_id, "", listed.host, agent=listed.agent_id, since=listed.staged_at)
     return LogSource(task, listed.container or "", listed.ended, crashed)

@@ -14,14 +14,14 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
 
 __all__ = ["absolute", "find", "suggesting"]
-_MOST = 5
+_MAX_SUGGESTED = 5
 """The most ids that one suggestion lists."""
 
 
 def find(connection: ClusterConnection, name: str) -> ShownSpec:
     """Return the app or pod `name` as Marathon shows it. Raises NotFound, with a suggestion."""
     with suggesting(connection, absolute(name)):
-        return specs.shown(connection.marathon, absolute(name))
+        return specs.fetch_app_or_pod(connection.marathon, absolute(name))
 
 
 @contextmanager
@@ -34,23 +34,23 @@ def suggesting(connection: ClusterConnection, id: str) -> Iterator[None]:
         if error.fix:
             raise
         try:
-            ids = connection.ids()
+            ids = connection.list_ids()
         except MesosctlError:
             raise error from None
         # The app exists, so something else is missing, such as a version.
         if id in ids:
             raise
-        fix = _suggestion(id, ids) or f"see: {connection.command('list')}"
+        fix = _make_suggestion(id, ids) or f"see: {connection.format_command('list')}"
         raise NotFound(error.what, where=error.where, fix=fix) from None
 
 
-def _suggestion(id: str, ids: Sequence[str]) -> str:
+def _make_suggestion(id: str, ids: Sequence[str]) -> str:
     """Return advice for an id that is not among `ids`: the members of the group of that name, similar ids, or ""."""
     import difflib  # commands that find their app start faster without it
 
     if members := [other for other in ids if other.startswith(f"{id}/")]:
-        more = f" and {len(members) - _MOST} more" if len(members) > _MOST else ""
-        return f"{id} is a group, which contains {', '.join(members[:_MOST])}{more}"
+        more = f" and {len(members) - _MAX_SUGGESTED} more" if len(members) > _MAX_SUGGESTED else ""
+        return f"{id} is a group, which contains {', '.join(members[:_MAX_SUGGESTED])}{more}"
 
     # Prefer ids whose last part is the same or similar, since the user may only have left out the group.
     names = {posixpath.basename(other) for other in ids}
@@ -58,4 +58,4 @@ def _suggestion(id: str, ids: Sequence[str]) -> str:
     near_names = [name] if name in names else difflib.get_close_matches(name, names, 1, 0.7)
     near = [other for other in ids if posixpath.basename(other) in near_names]
     near = near or difflib.get_close_matches(id, ids, 1, 0.8)
-    return f"did you mean {' or '.join(near[:_MOST])}?" if near else ""
+    return f"did you mean {' or '.join(near[:_MAX_SUGGESTED])}?" if near else ""

@@ -16,8 +16,8 @@ from typing import Any, TypeVar
 
 from mesosctl.clients import statistics
 from mesosctl.clients.marathon import MarathonClient, absolute
-from mesosctl.clients.master import Agent, AgentUse, ContainerUse, HostAmount, Master, MasterTask, is_of
-from mesosctl.clients.state import Instance, states
+from mesosctl.clients.master import Agent, AgentUse, ContainerUse, HostAmount, Master, MasterTask, is_agent_of_host
+from mesosctl.clients.state import Instance, build_states
 from mesosctl.clients.volumes import Connect
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -120,38 +120,40 @@ class Overview:
         self._agents = {
             **{agent.id: (agent, "unreachable") for agent in roster.unreachable},
             **{agent.id: (agent, "recovering") for agent in roster.recovering},
-            **{agent.id: (agent, _state(agent)) for agent in roster.registered},
+            **{agent.id: (agent, _describe_agent_state(agent)) for agent in roster.registered},
         }
         """Each agent and its state, by agent id."""
 
-        self._names = {id: self._name(agent) for id, (agent, _) in self._agents.items()}
+        self._names = {id: self._find_inventory_name(agent) for id, (agent, _) in self._agents.items()}
         """The name that each agent's host has in the inventory, or None, by agent id."""
         self._tasks = [task for task in master.tasks() if task.state not in _ENDED]
 
-    def nodes(self) -> list[AgentOverview]:
+    def list_agent_rows(self) -> list[AgentOverview]:
         """Return a row for each agent that the master knows, and for each agent host of the inventory that it does
         not.
         """
-        usage = self._use(list(self._agents), containers=False)
+        usage = self._measure_usage(list(self._agents), containers=False)
         task_counts = Counter(task.agent_id for task in self._tasks)
-        registered_hosts = {self._host(id) for id, (agent, _) in self._agents.items() if agent.endpoint}
+        registered_hosts = {self._get_host_name(id) for id, (agent, _) in self._agents.items() if agent.endpoint}
 
         nodes: list[AgentOverview] = []
         for id, (agent, state) in self._agents.items():
             # The master still lists a host's earlier agent ids as unreachable after it has registered with a new one.
-            is_earlier_id = state == "unreachable" and not task_counts[id] and self._host(id) in registered_hosts
+            is_earlier_id = (
+                state == "unreachable" and not task_counts[id] and self._get_host_name(id) in registered_hosts
+            )
             if is_earlier_id:
                 continue
             nodes.append(
                 AgentOverview(
-                    host=self._host(id),
+                    host=self._get_host_name(id),
                     id=id,
                     state=state,
                     in_inventory=None if self._hosts is None else self._names[id] is not None,
                     tasks=task_counts[id],
-                    cpus=_node_resource(agent, "cpus", usage.get(id)),
-                    mem=_node_resource(agent, "mem", usage.get(id)),
-                    disk=_node_resource(agent, "disk", usage.get(id)),
+                    cpus=_make_node_resource(agent, "cpus", usage.get(id)),
+                    mem=_make_node_resource(agent, "mem", usage.get(id)),
+                    disk=_make_node_resource(agent, "disk", usage.get(id)),
                 )
             )
 
@@ -162,23 +164,23 @@ class Overview:
             if host.name not in known_hosts
         ]
 
-    def hosts(self) -> set[str]:
+    def list_host_names(self) -> set[str]:
         """Return the names of all agent hosts that the master or the inventory knows."""
-        return {*map(self._host, self._agents), *(host.name for host in self._hosts or ())}
+        return {*map(self._get_host_name, self._agents), *(host.name for host in self._hosts or ())}
 
-    def tasks(self, instances: Mapping[str, tuple[str, Instance]] | None) -> list[TaskOverview]:
+    def list_task_rows(self, instances: Mapping[str, tuple[str, Instance]] | None) -> list[TaskOverview]:
         """Return a row for each active task, without its measured usage.
 
         `instances` is the result of `fetch_marathon_instances`, or None if Marathon could not be asked.
         """
-        return [self._task(task, instances) for task in self._tasks]
+        return [self._make_task_row(task, instances) for task in self._tasks]
 
-    def measured(self, tasks: Sequence[TaskOverview]) -> list[TaskOverview]:
+    def add_usage(self, tasks: Sequence[TaskOverview]) -> list[TaskOverview]:
         """Return these rows with the measured usage filled in. Only the agents of these tasks are asked.
 
         If several tasks share one container, their usage cannot be told apart, and stays unknown.
         """
-        usage = self._use(list({task.agent_id for task in tasks}), containers=True)
+        usage = self._measure_usage(list({task.agent_id for task in tasks}), containers=True)
         containers = {
             (agent_id, container.framework_id, container.executor_id, container.container_id): container
             for agent_id, use in usage.items()
@@ -191,33 +193,35 @@ class Overview:
         }
         tasks_per_container = Counter(container_keys.values())
 
-        def with_use(task: TaskOverview) -> TaskOverview:
+        def add_task_usage(task: TaskOverview) -> TaskOverview:
             key = container_keys[task.agent_id, task.id]
             container = containers.get(key) if tasks_per_container[key] == 1 else None
-            cpus, mem, disk = (_task_resource(getattr(task, name).allocated, name, container) for name in RESOURCES)
+            cpus, mem, disk = (
+                _make_task_resource(getattr(task, name).allocated, name, container) for name in RESOURCES
+            )
             return replace(task, cpus=cpus, mem=mem, disk=disk)
 
-        return list(map(with_use, tasks))
+        return list(map(add_task_usage, tasks))
 
-    def _use(self, ids: Sequence[str], *, containers: bool) -> Mapping[str, AgentUse]:
+    def _measure_usage(self, ids: Sequence[str], *, containers: bool) -> Mapping[str, AgentUse]:
         """Return the measured usage of these agents by id. If the master cannot collect it, ask the agents directly."""
-        usage = self._master.use(ids, containers=containers)
+        usage = self._master.fetch_usage(ids, containers=containers)
         if usage or not self._to_agent or self._master.forwards_to_agents():
             return usage
         agents = (self._agents[id][0] for id in ids if id in self._agents)
         urls = {agent.id: self._master.url_of(agent) for agent in agents if agent.endpoint}
-        return statistics.measure(self._to_agent, urls)
+        return statistics.measure_usage(self._to_agent, urls)
 
-    def _name(self, agent: Agent) -> str | None:
-        return next((host.name for host in self._hosts or () if is_of(agent, host)), None)
+    def _find_inventory_name(self, agent: Agent) -> str | None:
+        return next((host.name for host in self._hosts or () if is_agent_of_host(agent, host)), None)
 
-    def _host(self, id: str) -> str:
+    def _get_host_name(self, id: str) -> str:
         """Return the name to show for an agent id: the inventory's, or else the agent's hostname, or else the id
         itself.
         """
         return self._names.get(id) or (self._agents[id][0].hostname if id in self._agents else id)
 
-    def _task(self, task: MasterTask, instances: Mapping[str, tuple[str, Instance]] | None) -> TaskOverview:
+    def _make_task_row(self, task: MasterTask, instances: Mapping[str, tuple[str, Instance]] | None) -> TaskOverview:
         """Return a task's row, without measured usage. Marathon's `instances` supply its app and may supply its
         health.
         """
@@ -231,7 +235,7 @@ class Overview:
             name=task.name,
             app=app,
             framework=task.framework,
-            host=self._host(task.agent_id),
+            host=self._get_host_name(task.agent_id),
             agent_id=task.agent_id,
             state=task.state.removeprefix("TASK_").lower(),
             # The master does not know the results of the health checks that Marathon runs itself.
@@ -254,7 +258,9 @@ class TaskListing:
 
 
 def list_nodes(connection: ClusterConnection, sort: str) -> list[AgentOverview]:
-    return ordered(Overview(connection.mesos, connection.cluster, connection.agent_connector()).nodes(), sort)
+    return sort_rows(
+        Overview(connection.mesos, connection.cluster, connection.make_agent_connector()).list_agent_rows(), sort
+    )
 
 
 def list_tasks(
@@ -264,28 +270,28 @@ def list_tasks(
 
     `apps`, `hosts` and `framework` restrict the list if they are given. Raises UsageError for a host without an agent.
     """
-    overview = Overview(connection.mesos, connection.cluster, connection.agent_connector())
-    if unknown := [name for name in hosts if name not in overview.hosts()]:
-        choices = host_list(sorted(overview.hosts()), 200)
+    overview = Overview(connection.mesos, connection.cluster, connection.make_agent_connector())
+    if unknown := [name for name in hosts if name not in overview.list_host_names()]:
+        choices = host_list(sorted(overview.list_host_names()), 200)
         raise UsageError(f"there is no agent on {unknown[0]}", fix=f"choose one of: {choices}" if choices else None)
 
     instances, marathon_error = None, None
     try:
-        instances = marathon_instances(connection.marathon) if connection.has_marathon else None
+        instances = fetch_marathon_instances(connection.marathon) if connection.has_marathon else None
     except MesosctlError as error:
         marathon_error = error
 
-    chosen = list(selected(overview.tasks(instances), list(map(absolute, apps)), hosts, framework))
-    return TaskListing(ordered(overview.measured(chosen), sort), bool(apps or hosts or framework), marathon_error)
+    chosen = list(filter_tasks(overview.list_task_rows(instances), list(map(absolute, apps)), hosts, framework))
+    return TaskListing(sort_rows(overview.add_usage(chosen), sort), bool(apps or hosts or framework), marathon_error)
 
 
-def marathon_instances(marathon: MarathonClient) -> dict[str, tuple[str, Instance]]:
+def fetch_marathon_instances(marathon: MarathonClient) -> dict[str, tuple[str, Instance]]:
     """Return the app or pod id and the instance of each of Marathon's tasks, by task id. Raises MesosctlError."""
-    apps = states((*marathon.apps(embed=("tasks",)), *marathon.pods())).values()
+    apps = build_states((*marathon.apps(embed=("tasks",)), *marathon.pods())).values()
     return {task: (app.id, instance) for app in apps for instance in app.instances for task in instance.tasks}
 
 
-def selected(
+def filter_tasks(
     tasks: Iterable[TaskOverview], apps: Sequence[str], hosts: Sequence[str], framework: str | None
 ) -> Iterator[TaskOverview]:
     """Yield the tasks that match all the filters that are given. `apps` has absolute ids of apps, pods or groups."""
@@ -298,14 +304,14 @@ def selected(
             yield task
 
 
-def ordered(rows: Iterable[Row], key: str) -> list[Row]:
+def sort_rows(rows: Iterable[Row], key: str) -> list[Row]:
     """Return the rows sorted by the column `key`, and then by host.
 
     For a resource, the largest usage comes first, and then the largest allocation. `tasks` puts the agent with the most
     first, and `age` the youngest task. Text is sorted naturally, so that `h2` comes before `h10`.
     """
 
-    def natural(text: str | None) -> list[str]:
+    def make_natural_key(text: str | None) -> list[str]:
         return [part.zfill(20) if part.isdecimal() else part for part in re.split(r"(\d+)", text or "~")]
 
     def rank(row: Row) -> Any:
@@ -318,19 +324,19 @@ def ordered(rows: Iterable[Row], key: str) -> list[Row]:
             return -(value or 0)
         if key == "age":
             return -(value or math.inf)
-        return natural(value)
+        return make_natural_key(value)
 
-    return sorted(rows, key=lambda row: (rank(row), natural(row.host), row.id or ""))
+    return sorted(rows, key=lambda row: (rank(row), make_natural_key(row.host), row.id or ""))
 
 
-def _state(agent: Agent) -> str:
+def _describe_agent_state(agent: Agent) -> str:
     # For a deactivated or draining agent, the master does not report whether it is connected.
     if agent.deactivated or agent.state:
         return agent.state.lower() or "deactivated"
     return "ready" if agent.connected else "disconnected"
 
 
-def _node_resource(agent: Agent, name: str, usage: AgentUse | None) -> NodeResource:
+def _make_node_resource(agent: Agent, name: str, usage: AgentUse | None) -> NodeResource:
     """Return the offered, allocated and used amounts of the resource `name`. They are unknown for an absent agent."""
     if not agent.endpoint:
         return NodeResource()
@@ -338,26 +344,26 @@ def _node_resource(agent: Agent, name: str, usage: AgentUse | None) -> NodeResou
     total, allocated = agent.total[name], round(agent.total[name] - agent.free[name], 3)
     field, unit = _MEASURED[name]
     amount: HostAmount = getattr(usage or AgentUse(), field)
-    host_total, used = _amount(amount.total, unit), _amount(amount.used, unit)
+    host_total, used = _convert_unit(amount.total, unit), _convert_unit(amount.used, unit)
     return NodeResource(
         total=total,
         allocated=allocated,
-        allocated_percent=_percent(allocated, total),
+        allocated_percent=_compute_percent(allocated, total),
         host_total=host_total,
         used=used,
-        used_percent=_percent(used, host_total),
+        used_percent=_compute_percent(used, host_total),
     )
 
 
-def _task_resource(allocated: float, name: str, container: ContainerUse | None) -> TaskResource:
+def _make_task_resource(allocated: float, name: str, container: ContainerUse | None) -> TaskResource:
     field, unit = _MEASURED[name]
-    used = _amount(getattr(container, field, None), unit)
-    return TaskResource(allocated, used, _percent(used, allocated))
+    used = _convert_unit(getattr(container, field, None), unit)
+    return TaskResource(allocated, used, _compute_percent(used, allocated))
 
 
-def _amount(value: object, unit: int) -> float | None:
+def _convert_unit(value: object, unit: int) -> float | None:
     return round(value / unit, 3) if isinstance(value, int | float) else None
 
 
-def _percent(part: float | None, whole: float | None) -> float | None:
+def _compute_percent(part: float | None, whole: float | None) -> float | None:
     return round(100 * part / whole, 1) if part is not None and whole else None

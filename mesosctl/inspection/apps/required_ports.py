@@ -21,7 +21,7 @@ from mesosctl.transport import TransportError
 
 _PROBE_SECONDS = 3.0
 """How long to wait for Marathon's first probes. It is longer than Marathon waits for a connection."""
-_UNHEARD = AppPort(index=0, state=PortState.PENDING)
+_UNKNOWN_PORT = AppPort(index=0, state=PortState.PENDING)
 """A placeholder for ports whose state Marathon has not reported yet."""
 
 
@@ -40,18 +40,18 @@ class RequiredPorts:
         """Require a port on which, according to the user, the app's container listens."""
         self._demanded.add((id, container_port))
 
-    def note_open(self, ids: Collection[str]) -> None:
+    def record_open_ports(self, ids: Collection[str]) -> None:
         """Record which ports of these apps and pods are open. Call this before the release is sent."""
 
-        def are_known() -> bool:
+        def poll_ports() -> bool:
             for id in ids:
-                if _is_pending(self._before.get(id, [_UNHEARD])):
+                if _is_pending(self._before.get(id, [_UNKNOWN_PORT])):
                     self._before[id] = self._marathon.ports(id)
             return not any(map(_is_pending, self._before.values()))
 
-        wait_until(are_known, timeout=_PROBE_SECONDS, interval=0.05)
+        wait_until(poll_ports, timeout=_PROBE_SECONDS, interval=0.05)
 
-    def awaited(self, app: AppState) -> list[AppPort]:
+    def list_awaited(self, app: AppState) -> list[AppPort]:
         """Return the app's required ports that are closed, or that have not been probed yet.
 
         The list is empty until the app is ready, because until then its health checks decide whether it works.
@@ -60,12 +60,12 @@ class RequiredPorts:
             return []
 
         try:
-            ports = self._ports(app)
+            ports = self._fetch_ports(app)
         except (TransportError, Unavailable):
-            return [_UNHEARD]
+            return [_UNKNOWN_PORT]
 
         before = self._before.get(app.id, ())
-        previously_open = [_successor(port, before, ports) for port in before if port.state == PortState.OPEN]
+        previously_open = [_find_successor(port, before, ports) for port in before if port.state == PortState.OPEN]
         demanded = [port for port in ports if (app.id, port.container_port) in self._demanded]
         required = (port for port in ports if port.has_vip or port in previously_open or port in demanded)
         return [port for port in required if port.state in (PortState.CLOSED, PortState.PENDING)]
@@ -75,7 +75,7 @@ class RequiredPorts:
         _, ports = self._latest.get(id, (None, ()))
         return [(port.name, port.state) for port in ports] == [("default", PortState.CLOSED)]
 
-    def _ports(self, app: AppState) -> Sequence[AppPort]:
+    def _fetch_ports(self, app: AppState) -> Sequence[AppPort]:
         """Return the app's ports. Marathon is asked only once for each `AppState`, that is, once for each poll."""
         if app.id not in self._latest or self._latest[app.id][0] is not app:
             self._latest[app.id] = app, self._marathon.ports(app.id)
@@ -86,7 +86,7 @@ def _is_pending(ports: Sequence[AppPort]) -> bool:
     return any(port.state == PortState.PENDING for port in ports)
 
 
-def _successor(old: AppPort, before: Sequence[AppPort], after: Sequence[AppPort]) -> AppPort | None:
+def _find_successor(old: AppPort, before: Sequence[AppPort], after: Sequence[AppPort]) -> AppPort | None:
     """Return the port in `after` that corresponds to the port `old`, or None if the release has removed it.
 
     Ports are matched by name, then by container port, and then by position.

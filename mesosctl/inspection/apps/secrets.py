@@ -24,27 +24,27 @@ def list_secrets(connection: ClusterConnection) -> list[SecretStatus]:
     return list(SecretClient(connection.marathon).secrets().values())
 
 
-def visible_secrets(marathon: MarathonClient) -> tuple[SecretStatus, ...]:
+def fetch_visible_secrets(marathon: MarathonClient) -> tuple[SecretStatus, ...]:
     """Return the secrets that the user may see, or none if Marathon does not support them or refuses to list them.
 
     Raises TransportError or Unavailable if Marathon cannot be asked.
     """
-    return tuple((_listed(marathon) or {}).values())
+    return tuple((_try_listing_secrets(marathon) or {}).values())
 
 
-def old_values(marathon: MarathonClient, ids: Collection[str]) -> dict[str, tuple[str, ...]]:
+def find_outdated_secrets(marathon: MarathonClient, ids: Collection[str]) -> dict[str, tuple[str, ...]]:
     """Return the names of the secrets with whose old value an app or pod still runs, for each of `ids` that has any."""
-    secrets = visible_secrets(marathon)
+    secrets = fetch_visible_secrets(marathon)
     names = {id: tuple(secret.name for secret in secrets if id in secret.outdated) for id in ids}
     return {id: outdated for id, outdated in names.items() if outdated}
 
 
-def unavailable(marathon: MarathonClient, spec: RunSpec) -> list[Violation]:
+def find_unusable_secrets(marathon: MarathonClient, spec: RunSpec) -> list[Violation]:
     """Return a violation for each secret in a definition that Marathon would refuse, such as one that is missing.
 
     The list is empty if the user may not list secrets.
     """
-    secrets = _listed(marathon)
+    secrets = _try_listing_secrets(marathon)
     if secrets is None:
         return []
 
@@ -54,7 +54,7 @@ def unavailable(marathon: MarathonClient, spec: RunSpec) -> list[Violation]:
     return [Violation(path, problem) for path, problem in checked if problem]
 
 
-def _listed(marathon: MarathonClient) -> dict[str, SecretStatus] | None:
+def _try_listing_secrets(marathon: MarathonClient) -> dict[str, SecretStatus] | None:
     """Return the secrets by name, or None if Marathon refuses the request. A temporary outage is raised."""
     try:
         return SecretClient(marathon).secrets()

@@ -25,13 +25,13 @@ class Spare(StrEnum):
     OUTDATED = "outdated original"
 
 
-def volumes_of(connection: ClusterConnection, hosts: Sequence[Host], app: str | None) -> list[Holdings]:
+def fetch_volumes(connection: ClusterConnection, hosts: Sequence[Host], app: str | None) -> list[Holdings]:
     """Return the volumes on the agents among `hosts`, with their used space. With `app`, return only that app's."""
     holdings = connection.trash().holdings(hosts, measure=True)
-    return [agent.of(absolute(app).__eq__) for agent in holdings] if app else holdings
+    return [agent.select_apps(absolute(app).__eq__) for agent in holdings] if app else holdings
 
 
-def spares_among(connection: ClusterConnection, holdings: Sequence[Holdings]) -> dict[str, Spare]:
+def find_spares(connection: ClusterConnection, holdings: Sequence[Holdings]) -> dict[str, Spare]:
     """Return the spare volumes that unfinished moves have left in `holdings`, by volume id.
 
     Only Marathon knows about moves, so the result is empty if it cannot be asked.

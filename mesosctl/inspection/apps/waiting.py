@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from mesosctl.clients.answers import DeploymentAnswer
 from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import STATE, Deployment, MarathonClient
-from mesosctl.clients.state import AppState, TaskFailure, states
+from mesosctl.clients.state import AppState, TaskFailure, build_states
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.ports import AppPort
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
@@ -51,7 +51,7 @@ class Snapshot:
     def tasks(self) -> set[str]:
         return {task for app in self.apps.values() for instance in app.instances for task in instance.tasks}
 
-    def failure(self, app: AppState) -> TaskFailure | None:
+    def find_failure(self, app: AppState) -> TaskFailure | None:
         """Return the app's last task failure if it happened since the deployment began, or else None.
 
         If no deployment is followed, a failure counts only while the app keeps crashing, provided that Marathon reports
@@ -61,15 +61,15 @@ class Snapshot:
             return None
         return app.failure if app.failure and app.failure.at >= self.begun else None
 
-    def crashes(self, app: AppState) -> str:
+    def describe_crashes(self, app: AppState) -> str:
         """Return how the app has been failing since the deployment began, or "" if it has not."""
-        if not (failure := self.failure(app)):
+        if not (failure := self.find_failure(app)):
             return ""
         if app.diagnosis and app.diagnosis.status == "failing":
             return app.diagnosis.message
         return f"failed: {failure}"
 
-    def obstacle(self, app: AppState) -> str:
+    def describe_obstacle(self, app: AppState) -> str:
         """Return why an instance of the app cannot be placed or is unhealthy, or "" if there is no such instance."""
         if app.diagnosis:
             return app.cause if app.status in ("waiting", "unhealthy") else ""
@@ -84,7 +84,7 @@ class DeploymentReplaced(DeploymentError):
     """Another change has taken the place of the deployment."""
 
 
-def look(
+def fetch_app_states(
     marathon: MarathonClient, ids: Collection[str], deployments: Sequence[DeploymentAnswer] | None = None
 ) -> dict[str, AppState]:
     """Return the state of each of these apps and pods, by id. Those that do not exist are left out.
@@ -100,7 +100,7 @@ def look(
             workloads.append(marathon.pod(id))
             deployments = marathon.deployments() if deployments is None else deployments
 
-    by_id = states(workloads, marathon.queue(), deployments or ())
+    by_id = build_states(workloads, marathon.queue(), deployments or ())
     return {id: by_id[id] for id in ids if id in by_id}
 
 
@@ -119,14 +119,14 @@ class WaitGoal:
     awaited_ports: Callable[[AppState], Sequence[AppPort]] = field(default=lambda app: ())
     """Wait until this function, which lists an app's closed ports, returns nothing for every app."""
 
-    def awaited_urls(self, app: AppState) -> list[AppUrl]:
+    def list_awaited_urls(self, app: AppState) -> list[AppUrl]:
         """Return the app's URLs to wait for: the unserved ones, and always those that the ingress has yet to pick
         up.
         """
         return [*self.unserved(app), *app.required_urls(UrlState.PENDING)]
 
 
-def snapshots(
+def watch_deployments(
     marathon: MarathonClient,
     ids: Collection[str],
     deployments: Sequence[Deployment],
@@ -149,33 +149,35 @@ def snapshots(
     ready_stopwatch, unready_stopwatch = _Stopwatch(clock), _Stopwatch(clock)
 
     while True:
-        snapshot = watch.look()
+        snapshot = watch.take_snapshot()
         yield snapshot
 
         has_ended = not snapshot.outage and not watch.going_on
         if has_ended:
-            watch.check(snapshot)
-        is_ready = has_ended and watch.reached(snapshot) and snapshot.tasks.isdisjoint(goal.without)
+            watch.check_not_replaced(snapshot)
+        is_ready = has_ended and watch.has_reached_state(snapshot) and snapshot.tasks.isdisjoint(goal.without)
 
         # The time for which the apps have been ready starts over whenever a task is replaced.
-        ready_seconds = ready_stopwatch.seconds(snapshot.tasks if is_ready else None)
-        unready_seconds = unready_stopwatch.seconds(True if has_ended and not is_ready else None)
+        ready_seconds = ready_stopwatch.measure(snapshot.tasks if is_ready else None)
+        unready_seconds = unready_stopwatch.measure(True if has_ended and not is_ready else None)
         is_late = clock() >= deadline
 
         # At the deadline, apps that are ready count as steady, even if they have not been ready for long enough.
         if is_ready and _has_settled(snapshot, goal, is_steady=is_late or ready_seconds >= goal.steady):
             return
         if deployments and unready_seconds > GRACE:
-            raise DeploymentError(f"{_named(deployments)} has ended, but {_shortfall(snapshot, ids, goal)}")
+            raise DeploymentError(
+                f"{_describe_deployments(deployments)} has ended, but {_describe_shortfall(snapshot, ids, goal)}"
+            )
         if is_late:
-            raise _late(snapshot, ids, deployments if watch.going_on else (), timeout, goal)
+            raise _make_timeout_error(snapshot, ids, deployments if watch.going_on else (), timeout, goal)
         sleep(EVERY)
 
 
 def _has_settled(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool:
     """Return whether ready apps also meet the rest of the goal: URLs served, ports open, and steady if required."""
     apps = snapshot.apps.values()
-    if any(goal.awaited_urls(app) or goal.awaited_ports(app) for app in apps):
+    if any(goal.list_awaited_urls(app) or goal.awaited_ports(app) for app in apps):
         return False
     return not goal.steady or (is_steady and not any(app.crash_loop for app in apps))
 
@@ -188,7 +190,7 @@ class _Stopwatch:
         self._value: object = None
         self._since = 0.0
 
-    def seconds(self, value: object) -> float:
+    def measure(self, value: object) -> float:
         """Return the seconds since `value` was first passed in a row. None resets the stopwatch."""
         if value is None or value != self._value:
             self._value, self._since = value, self._clock()
@@ -211,12 +213,12 @@ class _Watch:
         self.going_on = True
         """Whether an awaited deployment was still in progress at the last poll."""
 
-    def look(self) -> Snapshot:
+    def take_snapshot(self) -> Snapshot:
         """Poll Marathon once. If it does not respond, return the previous snapshot, marked with the outage."""
         try:
             # Read the deployments first, so that the apps' state is never older than the deployments' progress.
             current = self._marathon.deployments()
-            apps = look(self._marathon, self._ids, current)
+            apps = fetch_app_states(self._marathon, self._ids, current)
         except (TransportError, Unavailable) as error:
             return replace(self._last, actions=(), outage=error.what)
 
@@ -237,7 +239,7 @@ class _Watch:
         self._last = Snapshot(apps=apps, step=step, steps=steps, actions=actions, begun=self._last.begun)
         return self._last
 
-    def check(self, snapshot: Snapshot) -> None:
+    def check_not_replaced(self, snapshot: Snapshot) -> None:
         """Raise DeploymentReplaced if an app has been destroyed, or has a new version, since the first poll."""
         if not self._deployments or self._gone:
             return
@@ -245,20 +247,20 @@ class _Watch:
             if id not in snapshot.apps:
                 raise DeploymentReplaced(f"{id} has been destroyed")
             if snapshot.apps[id].version != version:
-                raise DeploymentReplaced(f"another change of {id} replaced {_named(self._deployments)}")
+                raise DeploymentReplaced(f"another change of {id} replaced {_describe_deployments(self._deployments)}")
 
-    def reached(self, snapshot: Snapshot) -> bool:
+    def has_reached_state(self, snapshot: Snapshot) -> bool:
         """Return whether all the apps are ready, or, when waiting for their destruction, whether none is left."""
         if self._gone:
             return not snapshot.apps
         return all(id in snapshot.apps and snapshot.apps[id].ready for id in self._ids)
 
 
-def _named(deployments: Sequence[Deployment]) -> str:
+def _describe_deployments(deployments: Sequence[Deployment]) -> str:
     return f"the deployment {', '.join(deployment.id for deployment in deployments)}"
 
 
-def _shortfall(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal) -> str:
+def _describe_shortfall(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal) -> str:
     """Return the text for an error message that says which apps have not reached the goal, and why."""
     if goal.gone:
         return ", ".join(f"{id} still exists: {app.summary}" for id, app in snapshot.apps.items())
@@ -270,23 +272,25 @@ def _shortfall(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal) -> str:
             lines.append(f"{id} does not exist")
         elif not app.ready or app.crash_loop:
             lines.append(f"{id} has {app.summary}")
-            if obstacle := snapshot.obstacle(app):
+            if obstacle := snapshot.describe_obstacle(app):
                 lines.append(f"  {obstacle}" if app.status == "unhealthy" else f"  an instance is waiting: {obstacle}")
-            if crashes := snapshot.crashes(app):
+            if crashes := snapshot.describe_crashes(app):
                 lines.append(f"  {crashes}")
         else:
-            lines += [f"{id} is not served at {url.url or 'its port'}: {url.message}" for url in goal.awaited_urls(app)]
+            lines += [
+                f"{id} is not served at {url.url or 'its port'}: {url.message}" for url in goal.list_awaited_urls(app)
+            ]
             lines += [f"{id} is not served: {port.symptom.reason}" for port in goal.awaited_ports(app) if port.symptom]
     return "\n  ".join(lines) or "the deployment is not complete"
 
 
-def _late(
+def _make_timeout_error(
     snapshot: Snapshot, ids: Collection[str], deployments: Sequence[Deployment], timeout: float, goal: WaitGoal
 ) -> DeploymentError:
     """Return the error for a wait that has timed out. `deployments` are those that are still in progress."""
-    what = f"timed out after {timeout:g} s: {_shortfall(snapshot, ids, goal)}"
+    what = f"timed out after {timeout:g} s: {_describe_shortfall(snapshot, ids, goal)}"
     if snapshot.outage:
         what = f"timed out after {timeout:g} s: Marathon is not responding ({snapshot.outage})"
-    continues = f"{_named(deployments)} continues; " if deployments else ""
+    continues = f"{_describe_deployments(deployments)} continues; " if deployments else ""
     first = next(iter(ids), "")
     return DeploymentError(what, fix=f"{continues}see: mesosctl app show {first}, or mesosctl app logs {first}")

@@ -24,7 +24,7 @@ CHECKS = tuple(id for row in preflight.IDS for id in row.ids)
 SAFETY = "safety"
 
 
-def check_of(result: Problem) -> str:
+def get_check_id(result: Problem) -> str:
     """Return the id of the check that a result belongs to.
 
     The results of the check `safety` have other ids, namely those of the refusals that `bootstrap` would make.

@@ -9,17 +9,22 @@ from __future__ import annotations
 from mesosctl.inspection.check import HostView
 from mesosctl.model import Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks.docker import bridge
-from mesosctl.tasks.safety_checks.network import OTHER_NETWORK, binds_address, lines_to_write, wrong_address
+from mesosctl.tasks.safety_checks.network import (
+    OTHER_NETWORK,
+    binds_address,
+    explain_wrong_address,
+    suggest_address_settings,
+)
 
 
-def address(view: HostView) -> Problem:
+def check_address(view: HostView) -> Problem:
     """Check that the other hosts can reach the host at its address, and that the cluster is configured with it."""
     cluster, host, stored_record = view.cluster, view.host, view.facts.identity.record
-    if reason := wrong_address(cluster, host, view.facts):
+    if reason := explain_wrong_address(cluster, host, view.facts):
         report = view.error if binds_address(cluster, host) else view.warning
-        return report("address", reason, lines_to_write(cluster, [host], view.everyone))
+        return report("address", reason, suggest_address_settings(cluster, [host], view.everyone))
     # The address was discovered and has changed since the last bootstrap, for example because its DNS record has.
     if host.place and stored_record and host.address not in stored_record.addresses:
         return view.error("address", f"the cluster is not configured with its address {host.ip}", "mesosctl bootstrap")
@@ -29,17 +34,17 @@ def address(view: HostView) -> Problem:
     return view.ok("address", f"the other hosts reach it at {host.ip}" if host.place else f"it has {host.address}")
 
 
-def docker_network(view: HostView) -> Problem:
+def check_docker_network(view: HostView) -> Problem:
     """Check that no Docker network on an agent contains an address that the host needs to reach."""
     if not view.host.has(Role.AGENT) or view.cluster.docker.source == "none":
         return view.ok("docker-network", "not managed")
 
-    hidden = bridge.hidden(view.cluster, view.facts)
+    hidden = bridge.find_hidden_addresses(view.cluster, view.facts)
     if not hidden:
         return view.ok("docker-network", "hides no address that the host needs")
 
-    clashes = "; ".join(f"{network} contains {some(names, 'addresses')}" for network, names in hidden.items())
-    if replacement := bridge.replacement(view.cluster, view.facts):
+    clashes = "; ".join(f"{network} contains {list_some(names, 'addresses')}" for network, names in hidden.items())
+    if replacement := bridge.choose_bridge_network(view.cluster, view.facts):
         return view.ok("docker-network", f"Docker's default {clashes}; bootstrap will give the bridge {replacement}")
     return view.error(
         "docker-network",

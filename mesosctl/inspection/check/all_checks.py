@@ -17,10 +17,10 @@ from mesosctl.inspection.check import (
     CHECKS,
     HostView,
     addresses,
-    check_of,
     clock,
     defaults,
     firewall,
+    get_check_id,
     mounts,
     network,
     proxy,
@@ -35,12 +35,12 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import either
-from mesosctl.tasks.components import open_ports
+from mesosctl.support.text import join_with_or
+from mesosctl.tasks.components import find_open_ports
 from mesosctl.tasks.monitoring import certificate_expiry
 
 
-def findings(
+def run_all_checks(
     cluster: Cluster,
     facts: Mapping[str, Facts],
     failures: Mapping[str, HostFailure],
@@ -55,53 +55,55 @@ def findings(
     all_facts = {**unchecked, **facts}
     cluster = resolve_cluster(cluster, all_facts)
 
-    results = list(_of_hosts(cluster, facts, failures, _host_findings))
-    results.append(_authentication(cluster))
+    results = list(_check_each_host(cluster, facts, failures, _run_host_checks))
+    results.append(_check_authentication(cluster))
     results += clock.judge_control_machine(facts)
-    results += _volume_trash(cluster)
-    results += proxy.notes(cluster)
-    results += defaults.findings(cluster, all_facts)
-    results += defaults.ignored_secrets(cluster, all_facts)
-    results += zookeeper_tls.findings(cluster, all_facts)
-    results += security.findings(cluster, all_facts)
-    results += safety.findings(cluster, facts, results, unchecked)
+    results += _check_volume_trash(cluster)
+    results += proxy.list_notes(cluster)
+    results += defaults.check_edition(cluster, all_facts)
+    results += defaults.check_ignored_secrets(cluster, all_facts)
+    results += zookeeper_tls.check_zookeeper_tls(cluster, all_facts)
+    results += security.check_security(cluster, all_facts)
+    results += safety.check_bootstrap_safety(cluster, facts, results, unchecked)
 
     host_order: dict[tuple[str, ...], int] = {(host.name,): place for place, host in enumerate(cluster.hosts)}
     last = len(host_order)
-    return sorted(results, key=lambda result: (host_order.get(result.hosts, last), CHECKS.index(check_of(result))))
+    return sorted(results, key=lambda result: (host_order.get(result.hosts, last), CHECKS.index(get_check_id(result))))
 
 
-def faults(cluster: Cluster, facts: Mapping[str, Facts], failures: Mapping[str, HostFailure]) -> list[Problem]:
+def run_fault_checks(
+    cluster: Cluster, facts: Mapping[str, Facts], failures: Mapping[str, HostFailure]
+) -> list[Problem]:
     """Return the results of only those checks that can explain a fault of a running cluster.
 
     These checks do not need the additional facts of `Extra.PREREQUISITES`.
     """
-    return list(_of_hosts(resolve_cluster(cluster, facts), facts, failures, _host_faults))
+    return list(_check_each_host(resolve_cluster(cluster, facts), facts, failures, _run_host_fault_checks))
 
 
-def _of_hosts(
+def _check_each_host(
     cluster: Cluster,
     facts: Mapping[str, Facts],
     failures: Mapping[str, HostFailure],
     check: Callable[[HostView], Iterator[Problem]],
 ) -> Iterator[Problem]:
     """Yield the results of `check` for each host that answered, and the login failure of each host that did not."""
-    median_clock = clock.median_offset(facts)
+    median_clock = clock.compute_median_offset(facts)
     for host in cluster.hosts:
         if host.name in failures:
-            yield from _unreached(host, failures[host.name])
+            yield from _report_login_failure(host, failures[host.name])
         elif host.name in facts:
             yield from check(HostView(cluster, host, facts, median_clock))
 
 
-def _authentication(cluster: Cluster) -> Problem:
+def _check_authentication(cluster: Cluster) -> Problem:
     """Check whether any service accepts changes without a password.
 
     That is only a warning. The cluster works, but the operator should know what anyone could do to it.
     """
     risks = []
-    for action, ports in open_ports(cluster).items():
-        any_port = either([f"{port.number} ({port.what})" for port in ports])
+    for action, ports in find_open_ports(cluster).items():
+        any_port = join_with_or([f"{port.number} ({port.what})" for port in ports])
         risks.append(f"anyone who can connect to {any_port} can {action}")
 
     if not risks:
@@ -118,7 +120,7 @@ def _authentication(cluster: Cluster) -> Problem:
     )
 
 
-def _volume_trash(cluster: Cluster) -> Iterator[Problem]:
+def _check_volume_trash(cluster: Cluster) -> Iterator[Problem]:
     """Warn if agents delete a destroyed persistent volume at once, instead of keeping it in their trash for a while.
 
     Only mesosctl's own agent has a trash. An explicit `volume_retention: 0secs` is the operator's decision, and passes.
@@ -140,7 +142,7 @@ def _volume_trash(cluster: Cluster) -> Iterator[Problem]:
     )
 
 
-def _unreached(host: Host, failure: HostFailure) -> Iterator[Problem]:
+def _report_login_failure(host: Host, failure: HostFailure) -> Iterator[Problem]:
     """Yield the results of the checks `ssh` and `sudo` for a host whose facts could not be gathered."""
     sudo_failed = failure.cause.startswith("sudo")
     if sudo_failed:
@@ -148,7 +150,7 @@ def _unreached(host: Host, failure: HostFailure) -> Iterator[Problem]:
     yield Problem("sudo" if sudo_failed else "ssh", (host.name,), f"{failure.cause}: {failure.message}", failure.fix)
 
 
-def _host_findings(view: HostView) -> Iterator[Problem]:
+def _run_host_checks(view: HostView) -> Iterator[Problem]:
     """Yield the results of all checks for one host that answered."""
     ssh = view.host.ssh
     yield view.ok("ssh", f"logged in as {ssh.user}")
@@ -162,27 +164,27 @@ def _host_findings(view: HostView) -> Iterator[Problem]:
     else:
         yield view.ok("sudo", f"{ssh.user} becomes root with sudo" if ssh.sudo else f"{ssh.user} is root")
 
-    yield from host_checks.findings(view)
-    yield from mounts.findings(view)
-    yield addresses.docker_network(view)
-    yield from firewall.findings(view)
-    yield from start_scripts.findings(view)
-    yield from network.prerequisites(view)
-    yield from _certificates(view)
-    yield from _host_faults(view)
+    yield from host_checks.check_host(view)
+    yield from mounts.check_mounts(view)
+    yield addresses.check_docker_network(view)
+    yield from firewall.check_firewall(view)
+    yield from start_scripts.check_root_login(view)
+    yield from network.check_prerequisites(view)
+    yield from _check_certificates(view)
+    yield from _run_host_fault_checks(view)
 
 
-def _host_faults(view: HostView) -> Iterator[Problem]:
+def _run_host_fault_checks(view: HostView) -> Iterator[Problem]:
     """Yield the results of those checks of one host that can explain a fault of a running cluster."""
-    yield host_checks.cgroups(view)
-    yield addresses.address(view)
-    yield from network.findings(view)
-    yield from proxy.findings(view)
+    yield host_checks.check_cgroups(view)
+    yield addresses.check_address(view)
+    yield from network.check_network(view)
+    yield from proxy.check_proxy(view)
 
 
-def _certificates(view: HostView) -> Iterator[Problem]:
+def _check_certificates(view: HostView) -> Iterator[Problem]:
     """Yield a warning or error for the host's certificates that expire, or else an OK result."""
-    notices = certificate_expiry.notices(view.cluster, {view.host.name: view.facts.certificates})
+    notices = certificate_expiry.report_expiring_certificates(view.cluster, {view.host.name: view.facts.certificates})
     for notice in notices:
         yield replace(notice, id="certificates")
     if not view.facts.certificates:

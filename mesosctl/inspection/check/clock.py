@@ -16,7 +16,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import duration
+from mesosctl.support.text import format_duration
 
 CLOCK_SKEW = "clock-skew"
 OWN_CLOCK_SECONDS = 60
@@ -38,7 +38,7 @@ class ClockOffset(NamedTuple):
         return max(self.least, 0.0) + min(self.most, 0.0)
 
 
-def median_offset(facts: Mapping[str, Facts]) -> ClockOffset:
+def compute_median_offset(facts: Mapping[str, Facts]) -> ClockOffset:
     """Return how far the median of the hosts' clocks is ahead of the control machine's."""
     if not facts:
         return ClockOffset()
@@ -50,24 +50,24 @@ def median_offset(facts: Mapping[str, Facts]) -> ClockOffset:
 
 def needs_measuring_again(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Whether some host's clock looks wrong, but was read too slowly to be sure."""
-    median_clock = median_offset(facts)
+    median_clock = compute_median_offset(facts)
     for host in facts.values():
         looks_wrong = abs(host.clock - median_clock.least) > cluster.time.max_skew
-        if looks_wrong and abs(_from_median(host, median_clock).certain) <= cluster.time.max_skew:
+        if looks_wrong and abs(_compute_offset_from_median(host, median_clock).certain) <= cluster.time.max_skew:
             return True
     return False
 
 
 def judge_host(cluster: Cluster, name: str, everyone: Mapping[str, Facts], median_clock: ClockOffset) -> Problem:
     """Return the result for one host's clock. `median_clock` is what `compute_median_offset` returns for `everyone`."""
-    limit, offset = cluster.time.max_skew, _from_median(everyone[name], median_clock)
+    limit, offset = cluster.time.max_skew, _compute_offset_from_median(everyone[name], median_clock)
     reference = f"the median of {len(everyone)} hosts"
 
     if abs(offset.certain) > limit:
-        text = f"{_describe(offset.certain)} {reference}; the limit is {limit:g} s (time.max_skew)"
+        text = f"{_describe_offset(offset.certain)} {reference}; the limit is {limit:g} s (time.max_skew)"
         return Problem(CLOCK_SKEW, (name,), text, "set the clock, and run a time service")
 
-    text = f"{_describe((offset.least + offset.most) / 2)} {reference}"
+    text = f"{_describe_offset((offset.least + offset.most) / 2)} {reference}"
     if (uncertainty := (offset.most - offset.least) / 2) > limit / 2:
         text += f", give or take {uncertainty:.1f} s, because the hosts answered slowly"
     return Problem(CLOCK_SKEW, (name,), text, severity=Severity.OK)
@@ -75,23 +75,23 @@ def judge_host(cluster: Cluster, name: str, everyone: Mapping[str, Facts], media
 
 def judge_control_machine(facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a warning if the control machine's clock is far from the median of the hosts' clocks."""
-    hosts_ahead = median_offset(facts).certain
+    hosts_ahead = compute_median_offset(facts).certain
     if abs(hosts_ahead) <= OWN_CLOCK_SECONDS:
         return
     yield Problem(
         CLOCK_SKEW,
         (),
-        f"this machine's clock is {duration(abs(hosts_ahead))} {'behind' if hosts_ahead > 0 else 'ahead of'} the "
+        f"this machine's clock is {format_duration(abs(hosts_ahead))} {'behind' if hosts_ahead > 0 else 'ahead of'} the "
         "hosts'; it dates certificates, backups and the audit log",
         "set the clock that is wrong, and run a time service there",
         severity=Severity.WARNING,
     )
 
 
-def _from_median(host: Facts, median_clock: ClockOffset) -> ClockOffset:
+def _compute_offset_from_median(host: Facts, median_clock: ClockOffset) -> ClockOffset:
     """Return the range by which a host's clock is ahead of the median."""
     return ClockOffset(host.clock - median_clock.most, host.clock + host.clock_uncertainty - median_clock.least)
 
 
-def _describe(seconds_ahead: float) -> str:
+def _describe_offset(seconds_ahead: float) -> str:
     return f"{abs(seconds_ahead):.1f} s {'ahead of' if seconds_ahead > 0 else 'behind'}"

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
-from mesosctl.inventory.editions import LATEST, in_edition
+from mesosctl.inventory.editions import LATEST, apply_edition
 from mesosctl.model import Cluster, Role, origins
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.mesos.python import has_own_marathon
@@ -18,22 +18,22 @@ from mesosctl.tasks.mesos.python import has_own_marathon
 _EXPLAINED = "docs/inventory.md#defaults says what that changes"
 
 
-def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a warning if the latest edition would add settings to the cluster, and otherwise an OK result.
 
     A cluster that has neither an edition nor agents gets no result.
     """
     if cluster.defaults:
-        yield _of_edition(cluster, facts)
+        yield _compare_with_latest(cluster, facts)
         return
 
     if not cluster.with_role(Role.AGENT):
         return
     # `secure` is left out, because the check `authentication` reports it.
     missing = sorted(cluster.origins.missing_defaults - {"secure"})
-    missing += [key for key in _gained(cluster, facts) if key not in missing]
+    missing += [key for key in _list_added_keys(cluster, facts) if key not in missing]
     if not missing:
-        yield _passed("the inventory has the settings for production")
+        yield _make_ok_result("the inventory has the settings for production")
         return
 
     # Recommend `mesosctl secure` first. The master refuses a new principal for a running Marathon at any other time.
@@ -43,33 +43,33 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         "defaults",
         (),
         f"the inventory has no edition of the defaults, and does not set {', '.join(missing)}",
-        f"{_finalizing(facts)}{first}add `defaults: {LATEST}` and run mesosctl bootstrap. {_EXPLAINED}{more}",
+        f"{_explain_finalizing(facts)}{first}add `defaults: {LATEST}` and run mesosctl bootstrap. {_EXPLAINED}{more}",
         severity=Severity.WARNING,
     )
 
 
-def _of_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem:
+def _compare_with_latest(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem:
     """Return the result for a cluster that already has an edition."""
     owner = "cluster" if cluster.origins.omits_edition else "inventory"
     present = f"the {owner} has edition {cluster.defaults} of the defaults"
-    notes = origins.notes(cluster.origins.left_out)
-    gained = _gained(cluster, facts)
+    notes = origins.describe_left_out(cluster.origins.left_out)
+    gained = _list_added_keys(cluster, facts)
     if not gained:
-        return _passed("; ".join((present, *notes)))
+        return _make_ok_result("; ".join((present, *notes)))
 
     return Problem(
         "defaults",
         (),
         "; ".join((present, f"edition {LATEST} also sets {', '.join(gained)}", *notes)),
-        f"{_finalizing(facts)}set `defaults: {LATEST}` and run mesosctl bootstrap, which restarts no task. "
+        f"{_explain_finalizing(facts)}set `defaults: {LATEST}` and run mesosctl bootstrap, which restarts no task. "
         f"{_EXPLAINED}",
         severity=Severity.WARNING,
     )
 
 
-def _gained(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
+def _list_added_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     """Return the inventory keys that the latest edition would set, and the cluster's current edition does not."""
-    keys = in_edition(cluster, LATEST).origins.edition - cluster.origins.edition
+    keys = apply_edition(cluster, LATEST).origins.edition - cluster.origins.edition
     if _has_own_marathon(cluster, facts):
         keys -= {"marathon.flags.enable_features"}
     return sorted(keys)
@@ -80,13 +80,13 @@ def _has_own_marathon(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     return any(has_own_marathon(cluster, host, facts[host.name]) for host in cluster.hosts if host.name in facts)
 
 
-def _finalizing(facts: Mapping[str, Facts]) -> str:
+def _explain_finalizing(facts: Mapping[str, Facts]) -> str:
     """Return the words that tell the operator to finalize an upgrade first, or "" if no host can still roll back."""
     can_roll_back = any(host_facts.can_roll_back for host_facts in facts.values())
     return "after mesosctl upgrade --finalize, " if can_roll_back else ""
 
 
-def ignored_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def check_ignored_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Warn if `marathon.secrets` is set for a Marathon that the operator has installed, where it has no effect.
 
     Validating the inventory cannot find this, because only the hosts know which Marathon runs.
@@ -96,5 +96,5 @@ def ignored_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Pr
         yield Problem("defaults", (), message, "remove it from the inventory", severity=Severity.WARNING)
 
 
-def _passed(message: str) -> Problem:
+def _make_ok_result(message: str) -> Problem:
     return Problem("defaults", (), message, severity=Severity.OK)

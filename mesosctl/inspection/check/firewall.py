@@ -12,19 +12,21 @@ from mesosctl.inspection.check import HostView
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import opening, rules
-from mesosctl.tasks.firewall.exposure import ExposedPort, exposures
+from mesosctl.tasks.firewall.exposure import ExposedPort, find_exposed_ports
 
 
-def findings(view: HostView) -> Iterator[Problem]:
+def check_firewall(view: HostView) -> Iterator[Problem]:
     """Yield the results for one host. There is no OK result if the firewall exposes an internal port."""
-    exposed = [_exposed(view, exposure) for exposure in exposures(view.cluster, view.host, view.facts)]
-    for result in _admits_the_cluster(view):
+    exposed = [
+        _make_exposure_warning(view, exposure) for exposure in find_exposed_ports(view.cluster, view.host, view.facts)
+    ]
+    for result in _check_cluster_admitted(view):
         if not exposed or result.severity is not Severity.OK:
             yield result
     yield from exposed
 
 
-def _exposed(view: HostView, exposure: ExposedPort) -> Problem:
+def _make_exposure_warning(view: HostView, exposure: ExposedPort) -> Problem:
     port, gap = exposure
     return view.warning(
         "firewall",
@@ -33,7 +35,7 @@ def _exposed(view: HostView, exposure: ExposedPort) -> Problem:
     )
 
 
-def _admits_the_cluster(view: HostView) -> Iterator[Problem]:
+def _check_cluster_admitted(view: HostView) -> Iterator[Problem]:
     """Yield whether the host's firewall lets the cluster's traffic in, or will after `mesosctl bootstrap`."""
     cluster, host, facts = view.cluster, view.host, view.facts
     active = facts.firewall.active
@@ -42,17 +44,19 @@ def _admits_the_cluster(view: HostView) -> Iterator[Problem]:
         yield view.ok("firewall", "neither firewalld nor ufw is active")
     elif not rules.is_managed(cluster):
         needed = ", ".join(
-            f"{port.span} ({port.what})" for port in ports.incoming(cluster, host) if port.callers or port.for_users
+            f"{port.span} ({port.what})"
+            for port in ports.list_incoming_ports(cluster, host)
+            if port.callers or port.for_users
         )
         yield view.warning(
             "firewall",
             f"{active} is active and not managed; this host needs the TCP ports {needed}",
             "open them yourself, or add `firewall: managed` to the inventory and run mesosctl bootstrap",
         )
-    elif problems := opening.problems(cluster, host, facts):
+    elif problems := opening.find_firewall_problems(cluster, host, facts):
         yield from (view.error("firewall", problem, fix) for problem, fix in problems)
-    elif missing := rules.missing(cluster, host, facts):
-        message = f"{active}: bootstrap will open {rules.summary(missing)}"
+    elif missing := rules.list_missing_rules(cluster, host, facts):
+        message = f"{active}: bootstrap will open {rules.summarize_rules(missing)}"
         # Missing rules are normal before the first bootstrap. On an installed host, they may already cut a service off.
         yield view.warning("firewall", message, "mesosctl bootstrap") if facts.enabled else view.ok("firewall", message)
     else:

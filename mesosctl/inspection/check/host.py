@@ -21,7 +21,7 @@ from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker import registries
 from mesosctl.tasks.docker import repository as docker_repository
 from mesosctl.tasks.mesos import clusterd, interpreter
-from mesosctl.tasks.mesos.python import advice, python_of, runs_bundled
+from mesosctl.tasks.mesos.python import choose_python, find_python_warning, runs_bundled
 from mesosctl.tasks.packages import tools
 from mesosctl.tasks.system import java
 
@@ -47,13 +47,24 @@ HARDENING = {
 """The warning and the advice for each hardening feature of a host that can interfere with mesosctl."""
 
 
-def findings(view: HostView) -> Iterator[Problem]:
+def check_host(view: HostView) -> Iterator[Problem]:
     """Yield the result of each check in this module, except `check_cgroups`, which is run separately."""
-    for check in (_lock, _os, _tools, _hardening, _python, _java, _docker, _memory, _disk, _selinux):
+    for check in (
+        _check_lock,
+        _check_os,
+        _check_tools,
+        _check_hardening,
+        _check_python,
+        _check_java,
+        _check_docker,
+        _check_memory,
+        _check_disk,
+        _check_selinux,
+    ):
         yield check(view)
 
 
-def _lock(view: HostView) -> Problem:
+def _check_lock(view: HostView) -> Problem:
     """Warn if another run of mesosctl currently holds the host's lock."""
     # The lock is `RUN MACHINE EXPIRY PID OWNER`, or "" if there is none. It expires by the host's clock.
     run, _, expiry, _, owner = [*view.facts.lock.split(" ", 4), "", "", "", "", ""][:5]
@@ -66,7 +77,7 @@ def _lock(view: HostView) -> Problem:
     )
 
 
-def _os(view: HostView) -> Problem:
+def _check_os(view: HostView) -> Problem:
     """Check that the operating system is of the Debian or RHEL family, and has a package manager that can work."""
     facts = view.facts
     name = f"{facts.os_id} {facts.os_version}".strip() or "an unknown system"
@@ -89,14 +100,14 @@ def _os(view: HostView) -> Problem:
     return view.ok("os", f"{name}, {facts.package_manager}, {facts.init}, {facts.architecture}")
 
 
-def _tools(view: HostView) -> Problem:
+def _check_tools(view: HostView) -> Problem:
     if missing := tools.missing_packages(view.cluster, view.facts):
         fix = "bootstrap or `mesosctl check --fix` will install what is missing"
         return view.warning("tools", f"not installed yet: {', '.join(missing)}", fix)
     return view.ok("tools", "installed")
 
 
-def _hardening(view: HostView) -> Problem:
+def _check_hardening(view: HostView) -> Problem:
     active = [advice for name, advice in HARDENING.items() if name in view.facts.hardening]
     if not active:
         return view.ok("hardening", "neither fapolicyd nor FIPS mode is on")
@@ -104,9 +115,9 @@ def _hardening(view: HostView) -> Problem:
     return view.warning("hardening", "; ".join(messages), "; ".join(fixes))
 
 
-def _python(view: HostView) -> Problem:
+def _check_python(view: HostView) -> Problem:
     """Check that a host which runs the bundled programs has a suitable Python, or can get one."""
-    python = python_of(view.facts)
+    python = choose_python(view.facts)
     if not runs_bundled(view.cluster, view.host, view.facts):
         return view.ok("python", f"{view.facts.python or 'none'}, not needed")
     if not python:
@@ -117,24 +128,24 @@ def _python(view: HostView) -> Problem:
         )
 
     if view.facts.replaced_python:
-        failure = interpreter.failure(view.facts.replaced_python)
+        failure = interpreter.describe_replaced_python(view.facts.replaced_python)
         return view.error("python", failure.text, failure.fix)
 
     version = dict(view.facts.pythons).get(python.path)
     if not version:
         fix = "bootstrap or `mesosctl check --fix` will install it"
         return view.warning("python", f"{python.path.rpartition('/')[2]} is not installed yet", fix)
-    if drawback := advice(view.facts):
+    if drawback := find_python_warning(view.facts):
         return view.warning("python", *drawback)
     return view.ok("python", version)
 
 
-def _java(view: HostView) -> Problem:
+def _check_java(view: HostView) -> Problem:
     """Check that a host which needs Java has a recent enough version, or will get one."""
     version, package = view.facts.java, view.cluster.java.package
     if not java.is_needed(view.cluster, view.host, view.facts):
         return view.ok("java", "not needed")
-    if version and java_release(version) < OLDEST_JAVA:
+    if version and parse_java_release(version) < OLDEST_JAVA:
         return view.error("java", f"Java {version} is too old", f"remove it, or install Java {OLDEST_JAVA} or later")
     if version:
         return view.ok("java", version)
@@ -145,13 +156,13 @@ def _java(view: HostView) -> Problem:
     return view.ok("java", "will be installed")
 
 
-def java_release(version: str) -> int:
+def parse_java_release(version: str) -> int:
     """Return the major release of a Java version: 8 for 1.8.0_392, 17 for 17.0.21, and 0 if it cannot be parsed."""
     match = re.match(r"(?:1\.)?(\d+)", version)
     return int(match[1]) if match else 0
 
 
-def _docker(view: HostView) -> Problem:
+def _check_docker(view: HostView) -> Problem:
     """Check that an agent which runs Docker tasks has an engine or will get one.
 
     Also warns if the engine's version would not trust a private registry's CA when it asks for a token.
@@ -160,8 +171,11 @@ def _docker(view: HostView) -> Problem:
     if not view.host.has(Role.AGENT):
         return view.ok("docker", "not needed")
 
-    engine, managed = view.facts.docker_engine, docker_repository.source(view.cluster, view.facts) != "none"
-    if untrusted := registries.untrusted_for_tokens(view.cluster, engine):
+    engine, managed = (
+        view.facts.docker_engine,
+        docker_repository.choose_engine_source(view.cluster, view.facts) != "none",
+    )
+    if untrusted := registries.find_registries_untrusted_for_tokens(view.cluster, engine):
         return view.warning(
             "docker",
             f"Docker {engine.version} ignores docker.authorities when it asks for a token, so pulls from "
@@ -170,7 +184,7 @@ def _docker(view: HostView) -> Problem:
         )
 
     reported_engine = view.facts.docker or (engine.description if engine.path else "")
-    if installed := docker.found_engine(view.cluster, view.facts) or reported_engine:
+    if installed := docker.describe_existing_engine(view.cluster, view.facts) or reported_engine:
         will_start = managed and engine.path and not engine.running
         return view.ok(
             "docker", f"{installed}; it is stopped, and bootstrap will start it" if will_start else installed
@@ -187,8 +201,8 @@ def _docker(view: HostView) -> Problem:
     )
 
 
-def _memory(view: HostView) -> Problem:
-    need = SYSTEM_MB + sum(component.memory_mb(view.cluster) for component in components.of(view.host))
+def _check_memory(view: HostView) -> Problem:
+    need = SYSTEM_MB + sum(component.memory_mb(view.cluster) for component in components.list_components(view.host))
     have = view.facts.memory_mb
     if have < need:
         return view.warning(
@@ -199,7 +213,7 @@ def _memory(view: HostView) -> Problem:
     return view.ok("memory", f"{have} MB; the host's roles need about {need} MB")
 
 
-def _disk(view: HostView) -> Problem:
+def _check_disk(view: HostView) -> Problem:
     """Check the free space in the directories that the cluster uses. If any is short, only those are listed."""
     free = view.facts.disk_free_mb
     if not free:
@@ -216,7 +230,7 @@ def _disk(view: HostView) -> Problem:
     return view.warning("disk", text, fix)
 
 
-def cgroups(view: HostView) -> Problem:
+def check_cgroups(view: HostView) -> Problem:
     """Check that the host has the control groups that its agent needs.
 
     Clusterd needs cgroup v2 and certain flags. Apache Mesos needs v1, unless it is set up to use no control groups. The
@@ -233,7 +247,7 @@ def cgroups(view: HostView) -> Problem:
             f"the control groups are {cgroup}, and Clusterd requires cgroup v2 since its release 0.6.0",
             "boot with the kernel argument systemd.unified_cgroup_hierarchy=1, unless your release supports cgroup v1",
         )
-    if is_clusterd and (missing := clusterd.missing_flags(view.cluster, view.host)):
+    if is_clusterd and (missing := clusterd.list_missing_flags(view.cluster, view.host)):
         return view.warning(
             "cgroups",
             f"Clusterd's agent or its Docker tasks fail with the defaults of {', '.join(missing)}",
@@ -268,7 +282,7 @@ def cgroups(view: HostView) -> Problem:
     )
 
 
-def _selinux(view: HostView) -> Problem:
+def _check_selinux(view: HostView) -> Problem:
     current, declared = view.facts.selinux, view.cluster.selinux
     if selinux.is_left_alone(view.cluster, view.facts) or current == declared:
         return view.ok("selinux", current)

@@ -14,12 +14,12 @@ from mesosctl.problems import Problem
 from mesosctl.tasks.mesos.python import runs_bundled
 
 
-def findings(view: HostView) -> Iterator[Problem]:
+def check_mounts(view: HostView) -> Iterator[Problem]:
     """Yield the host's problems with mount options, or one OK result if it has none."""
-    yield from list(_problems(view)) or [view.ok("mounts", "writable, and programs can run")]
+    yield from list(_find_mount_problems(view)) or [view.ok("mounts", "writable, and programs can run")]
 
 
-def _problems(view: HostView) -> Iterator[Problem]:
+def _find_mount_problems(view: HostView) -> Iterator[Problem]:
     """Yield a result for each read-only mount, and for `noexec` on the programs' folders or the agent's work
     directory.
     """
@@ -34,7 +34,7 @@ def _problems(view: HostView) -> Iterator[Problem]:
     program_dirs = ["/usr/local", *(["/opt"] if runs_bundled(view.cluster, view.host, view.facts) else [])]
     for path in (path for path in program_dirs if path in noexec):
         message = f"{noexec[path]} is mounted with noexec, and the cluster's programs are installed in {path}"
-        yield view.error("mounts", message, _allow(noexec[path]))
+        yield view.error("mounts", message, _explain_allowing_exec(noexec[path]))
 
     work_dir = view.cluster.agent(view.host).work_dir
     if view.host.has(Role.AGENT) and work_dir in noexec:
@@ -42,9 +42,9 @@ def _problems(view: HostView) -> Iterator[Problem]:
             "mounts",
             f"{noexec[work_dir]} is mounted with noexec: programs that tasks fetch into {work_dir} will fail with "
             "status 126",
-            f"{_allow(noexec[work_dir])}; or set mesos.agent.work_dir to another file system",
+            f"{_explain_allowing_exec(noexec[work_dir])}; or set mesos.agent.work_dir to another file system",
         )
 
 
-def _allow(point: str) -> str:
+def _explain_allowing_exec(point: str) -> str:
     return f"mount -o remount,exec {point}, and remove noexec from its line in /etc/fstab"

@@ -18,25 +18,25 @@ from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.names import service as names_service
 from mesosctl.tasks.network.hosts_file import has_line
-from mesosctl.tasks.ports import Port, calls, listening, port_advice
+from mesosctl.tasks.ports import Port, list_listening_ports, list_outgoing_connections, port_advice
 
 CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and user data"
 
 
-def findings(view: HostView) -> Iterator[Problem]:
+def check_network(view: HostView) -> Iterator[Problem]:
     """Yield the results for one host's clock, name lookups, own ports and connections to other hosts."""
     yield clock.judge_host(view.cluster, view.host.name, view.everyone, view.median_clock)
-    for check in (_names, _ports, _node_ports):
+    for check in (_check_names, _check_own_ports, _check_connections):
         yield from check(view)
 
 
-def prerequisites(view: HostView) -> Iterator[Problem]:
+def check_prerequisites(view: HostView) -> Iterator[Problem]:
     """Yield the results for one host's time service and package sources."""
-    yield from _time_sync(view)
-    yield from _sources(view)
+    yield from _check_time_sync(view)
+    yield from _check_package_sources(view)
 
 
-def _time_sync(view: HostView) -> Iterator[Problem]:
+def _check_time_sync(view: HostView) -> Iterator[Problem]:
     """Check that the host's clock is synchronised, or at least that a time service is running."""
     facts = view.facts
     unit, _, state = facts.time_service.partition(" ")
@@ -60,12 +60,12 @@ def _time_sync(view: HostView) -> Iterator[Problem]:
         yield view.ok("time-sync", f"{unit} runs")
 
 
-def _names(view: HostView) -> Iterator[Problem]:
-    results = [*_wrong_names(view), *_unknown_names(view)]
+def _check_names(view: HostView) -> Iterator[Problem]:
+    results = [*_find_wrong_names(view), *_find_unresolved_names(view)]
     yield from results or [view.ok("names", f"all {len(view.facts.names)} names resolve")]
 
 
-def _wrong_names(view: HostView) -> Iterator[Problem]:
+def _find_wrong_names(view: HostView) -> Iterator[Problem]:
     """Yield a warning if the host resolves other hosts' names to addresses that differ from the inventory's."""
     resolved = view.facts.names
     others = [view.cluster.host(name) for name, addresses in resolved.items() if addresses and name != view.host.name]
@@ -78,30 +78,32 @@ def _wrong_names(view: HostView) -> Iterator[Problem]:
     has_right_lines = all(host.address in resolved[host.name] for host in wrong)
     if view.cluster.hosts_file and not has_right_lines and any(map(has_line, wrong)):
         fix = f"`mesosctl check --fix` adds the cluster's names to /etc/hosts; {fix}"
-    yield view.warning("names", _several(descriptions), fix)
+    yield view.warning("names", _format_first_few(descriptions), fix)
 
 
-def _unknown_names(view: HostView) -> Iterator[Problem]:
+def _find_unresolved_names(view: HostView) -> Iterator[Problem]:
     """Yield a result for the cluster's host names that this host cannot resolve, now or after its next boot.
 
     That is fine if `bootstrap` has yet to add them to /etc/hosts. It is an error if mesosctl does not manage that file,
     if the names must come from DNS, or if they have disappeared from the file.
     """
-    unresolved = [name for name, addresses in view.facts.names.items() if not addresses and _is_placed(view, name)]
+    unresolved = [
+        name for name, addresses in view.facts.names.items() if not addresses and _has_known_address(view, name)
+    ]
     is_rewritten = view.cluster.hosts_file and view.facts.cloud_init_hosts
 
     if unresolved and not view.cluster.hosts_file:
         yield view.error(
-            "names", f"{_several(unresolved)} cannot be resolved", "set hosts_file: true, or add them to DNS"
+            "names", f"{_format_first_few(unresolved)} cannot be resolved", "set hosts_file: true, or add them to DNS"
         )
     elif dns_names := [name for name in unresolved if not has_line(view.cluster.host(name))]:
         yield view.error(
-            "names", f"{_several(dns_names)} cannot be resolved", "check its name server (/etc/resolv.conf)"
+            "names", f"{_format_first_few(dns_names)} cannot be resolved", "check its name server (/etc/resolv.conf)"
         )
     elif lost := [name for name in unresolved if _is_installed(view, name)]:
         fix = "`mesosctl check --fix` writes them into /etc/hosts again" + (f"; {CLOUD_INIT}" if is_rewritten else "")
         verb = "resolves" if len(lost) == 1 else "resolve"
-        yield view.error("names", f"{_several(lost)} no longer {verb}", fix)
+        yield view.error("names", f"{_format_first_few(lost)} no longer {verb}", fix)
     elif is_rewritten:
         yield view.warning(
             "names", "cloud-init rewrites /etc/hosts at every boot, without the cluster's names", CLOUD_INIT
@@ -110,7 +112,7 @@ def _unknown_names(view: HostView) -> Iterator[Problem]:
         yield view.ok("names", f"{len(unresolved)} names do not resolve yet; bootstrap will add them to /etc/hosts")
 
 
-def _is_placed(view: HostView, name: str) -> bool:
+def _has_known_address(view: HostView, name: str) -> bool:
     """Whether the named host has an IP address or is already installed.
 
     If not, the check `address` or `ssh` already fails for it, so its name need not be reported too.
@@ -127,13 +129,13 @@ def _is_installed(view: HostView, name: str) -> bool:
     return bool(view.facts.enabled and name in view.everyone and view.everyone[name].enabled)
 
 
-def _ports(view: HostView) -> Iterator[Problem]:
+def _check_own_ports(view: HostView) -> Iterator[Problem]:
     """Check that each port on which the host's services will listen is free, or is already used by those services."""
     listeners = {listener.port: listener for listener in view.facts.listeners}
     free: list[str] = []
     ours: list[str] = []
 
-    for port in listening(view.cluster, view.host):
+    for port in list_listening_ports(view.cluster, view.host):
         listener = listeners.get(port.number)
         if listener is None:
             free.append(str(port.number))
@@ -148,7 +150,7 @@ def _ports(view: HostView) -> Iterator[Problem]:
                 port_advice(port.program, ".".join(map(str, port.path))),
             )
 
-    if view.host.has(Role.NAMES) and (conflict := names_service.port_conflict(view.cluster, view.facts)):
+    if view.host.has(Role.NAMES) and (conflict := names_service.describe_port_conflict(view.cluster, view.facts)):
         yield view.error("ports", conflict, names_service.PORT_ADVICE)
 
     summary = [
@@ -168,7 +170,7 @@ def _is_ours(port: Port, listener: ListeningPort, facts: Facts) -> bool:
     return port.number in facts.ownership.own_ports
 
 
-def _node_ports(view: HostView) -> Iterator[Problem]:
+def _check_connections(view: HostView) -> Iterator[Problem]:
     """Check that the host could connect to the ports of other hosts that it needs.
 
     A connection counts as blocked if it got no answer, or if it was refused although a program listens on that port. It
@@ -176,14 +178,14 @@ def _node_ports(view: HostView) -> Iterator[Problem]:
     """
     port_probes = view.facts.port_probes
     reached, refused, unanswered = 0, [], []
-    for other, port in calls(view.cluster, view.host):
+    for other, port in list_outgoing_connections(view.cluster, view.host):
         outcome = port_probes.get((other.address, port.number))
         if outcome == "open":
             reached += 1
         if other.name not in view.everyone:
             # That host did not answer mesosctl either, so a firewall is not the likely cause.
             continue
-        if port.program == "sshd" and start_scripts.obstacle(view.cluster, view.everyone[other.name]):
+        if port.program == "sshd" and start_scripts.find_blocking_sshd_setting(view.cluster, view.everyone[other.name]):
             # Only the start scripts would use this connection, and they could not log in anyway.
             continue
         if outcome in ("silent", "unreachable"):
@@ -191,19 +193,19 @@ def _node_ports(view: HostView) -> Iterator[Problem]:
         elif outcome == "refused" and listens_for_others(view.everyone[other.name], port.number):
             refused.append((other, port))
 
-    unopened = _opened_by_bootstrap(view, [*unanswered, *refused])
+    unopened = _find_ports_bootstrap_opens(view, [*unanswered, *refused])
     unanswered, refused = ([call for call in blocked if call not in unopened] for blocked in (unanswered, refused))
 
     if unanswered:
         yield view.error(
             "node-ports",
-            f"no connection to {_all(unanswered)}",
+            f"no connection to {_format_blocked_ports(unanswered)}",
             "open these ports between the hosts in their firewalls",
         )
     if refused:
         yield view.error(
             "node-ports",
-            f"{_all(refused)} refused, although a program is listening on the port",
+            f"{_format_blocked_ports(refused)} refused, although a program is listening on the port",
             "open the ports in that host's firewall, or make the service listen on the host's address",
         )
     if not unanswered and not refused:
@@ -211,17 +213,19 @@ def _node_ports(view: HostView) -> Iterator[Problem]:
         yield view.ok("node-ports", f"{reached} connections to services on other hosts{later}")
 
 
-def _opened_by_bootstrap(view: HostView, blocked: list[tuple[Host, Port]]) -> list[tuple[Host, Port]]:
+def _find_ports_bootstrap_opens(view: HostView, blocked: list[tuple[Host, Port]]) -> list[tuple[Host, Port]]:
     """Return those of the blocked ports for which `bootstrap` has yet to add a rule to a managed firewall."""
     spans: dict[str, set[str]] = {}
     for other, _ in blocked:
         if other.name not in spans:
             facts = view.everyone[other.name]
-            spans[other.name] = {rule.ports for rule in rules.missing_for(view.host, view.cluster, other, facts)}
+            spans[other.name] = {
+                rule.ports for rule in rules.list_missing_rules_for(view.host, view.cluster, other, facts)
+            }
     return [(other, port) for other, port in blocked if port.span in spans[other.name]]
 
 
-def _all(blocked: list[tuple[Host, Port]]) -> str:
+def _format_blocked_ports(blocked: list[tuple[Host, Port]]) -> str:
     """Return the blocked hosts and ports as text. A port that is blocked on more than two hosts is written only once.
 
     The list is never shortened, because the operator has to open exactly these ports.
@@ -240,7 +244,7 @@ def listens_for_others(facts: Facts, port: int) -> bool:
     return not all(map(is_loopback, addresses))
 
 
-def _sources(view: HostView) -> Iterator[Problem]:
+def _check_package_sources(view: HostView) -> Iterator[Problem]:
     """Check that the host can download from its package sources, and that they have the packages that it needs.
 
     A host that is installed from offline bundles may have no working source.
@@ -254,7 +258,7 @@ def _sources(view: HostView) -> Iterator[Problem]:
         yield view.ok("package-source", "no source can be reached; the host is installed with bundles")
         return
 
-    unoffered = list(_unoffered(view))
+    unoffered = list(_find_missing_packages(view))
     yield from unoffered
     for address, reason in failed.items():
         yield view.error(
@@ -273,18 +277,18 @@ def _sources(view: HostView) -> Iterator[Problem]:
         yield view.ok("package-source", f"{', '.join(servers)} reached {way}")
 
 
-def _unoffered(view: HostView) -> Iterator[Problem]:
+def _find_missing_packages(view: HostView) -> Iterator[Problem]:
     """Yield an error for each needed package that none of the host's repositories has."""
     for package in view.facts.unoffered_packages:
         if not package.startswith("kernel"):
             fix = "enable EPEL on this host; on Rocky Linux and AlmaLinux: dnf install epel-release"
             yield view.error("package-source", f"no enabled repository has the package {package}", fix)
             continue
-        for modules in docker.needed_kernel_modules(view.cluster, view.facts):
+        for modules in docker.list_needed_kernel_packages(view.cluster, view.facts):
             what = f"no enabled repository has the package {modules}, which Docker needs for the running kernel"
             yield view.error("package-source", what, "update the kernel (dnf update), and reboot")
 
 
-def _several(items: list[str]) -> str:
+def _format_first_few(items: list[str]) -> str:
     """Return the first five items as text, and say how many more there are."""
     return ", ".join(items[:5]) + (f" and {len(items) - 5} more" if len(items) > 5 else "")

@@ -19,7 +19,7 @@ from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import advice as proxy_advice
 
 
-def gather(run: Run) -> None:
+def gather_proxy_facts(run: Run) -> None:
     """Let the run's hosts test the proxy and look for overriding files, and store the results in `Facts.proxy`."""
     trials, overrides = proxy_trial.gather(run), proxy_overrides.gather(run)
     for name in overrides:
@@ -27,7 +27,7 @@ def gather(run: Run) -> None:
         run.facts[name] = replace(run.facts[name], proxy=proxy)
 
 
-def findings(view: HostView) -> Iterator[Problem]:
+def check_proxy(view: HostView) -> Iterator[Problem]:
     """Yield the results for one host. There are none if the inventory declares no proxy."""
     facts = view.facts.proxy
     for trial in facts.trials:
@@ -44,11 +44,11 @@ def findings(view: HostView) -> Iterator[Problem]:
         yield view.ok("proxy-override", "no other file sets another proxy")
 
 
-def notes(cluster: Cluster) -> Iterator[Problem]:
+def list_notes(cluster: Cluster) -> Iterator[Problem]:
     """Yield notes on limitations that remain even with correct proxy settings. They have the severity OK."""
     if cluster.proxy.configured:
         for note in (
-            *no_proxy.limitations(cluster),
+            *no_proxy.list_limitations(cluster),
             *proxy_advice.mirror_notes(cluster).values(),
             *proxy_advice.login_notes(cluster),
         ):

@@ -15,8 +15,8 @@ from mesosctl.problems import Problem, Severity
 from mesosctl.resources.types import Packages, Resource, Service
 from mesosctl.tasks import Stage, selinux
 from mesosctl.tasks.common import TIME_SERVICES
-from mesosctl.tasks.common.proxy_url import environment
-from mesosctl.tasks.mesos.python import python_of
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.tasks.mesos.python import choose_python
 from mesosctl.tasks.network import hosts_file
 from mesosctl.tasks.packages import tools
 from mesosctl.tasks.proxy import ca
@@ -24,7 +24,7 @@ from mesosctl.tasks.proxy import ca
 STAGE = Stage("repair", "Repairs by check --fix", ())
 
 
-def step(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[Problem]) -> Step | None:
+def plan_repairs(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[Problem]) -> Step | None:
     """Return a step that repairs as many of the findings as possible, or None if there is nothing to repair.
 
     `facts` is keyed by host name. Hosts without facts are not repaired.
@@ -47,15 +47,17 @@ def step(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[Proble
     return Step(STAGE, lambda cluster, host, facts: repairs.get(host.name, []))
 
 
-def _python(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _install_python(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resource that installs the runtime's Python, if the host's OS has a package for it."""
-    python = python_of(facts)
+    python = choose_python(facts)
     if not facts.package_manager or not python or not python.package:
         return []
-    return [Packages(names=(python.package,), manager=facts.package_manager, proxy=environment(cluster))]
+    return [
+        Packages(names=(python.package,), manager=facts.package_manager, proxy=list_package_manager_variables(cluster))
+    ]
 
 
-def _time_sync(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _enable_time_sync(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that start the host's time service, or install the usual one if it has none."""
     unit, _, state = facts.time_service.partition(" ")
     if facts.init != "systemd" or state == "active":
@@ -66,16 +68,16 @@ def _time_sync(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if facts.family not in TIME_SERVICES:
         return []
     package, unit = TIME_SERVICES[facts.family]
-    packages = Packages(names=(package,), manager=facts.package_manager, proxy=environment(cluster))
+    packages = Packages(names=(package,), manager=facts.package_manager, proxy=list_package_manager_variables(cluster))
     return [packages, Service(name=unit)]
 
 
-def _names(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _update_hosts_file(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources for /etc/hosts, if the inventory lets mesosctl manage that file."""
     return hosts_file.resources(cluster, host, facts) if cluster.hosts_file else []
 
 
-def _selinux(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _set_selinux_mode(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that set the declared SELinux mode, if that is possible without a reboot."""
     if SelinuxMode.DISABLED in (facts.selinux, cluster.selinux):
         # Enabling or disabling SELinux needs a reboot.
@@ -85,9 +87,9 @@ def _selinux(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 _REPAIRS: Mapping[str, Callable[[Cluster, Host, Facts], list[Resource]]] = {
     "tools": tools.resources,
-    "python": _python,
-    "time-sync": _time_sync,
-    "names": _names,
-    "selinux": _selinux,
+    "python": _install_python,
+    "time-sync": _enable_time_sync,
+    "names": _update_hosts_file,
+    "selinux": _set_selinux_mode,
 }
 """The repair for each id of a check. A test compares these ids with the advice that is declared for the problems."""

@@ -13,12 +13,12 @@ from mesosctl.facts import Facts
 from mesosctl.inspection.check import SAFETY
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem, Severity
-from mesosctl.problems.catalogue import canonical
+from mesosctl.problems.catalogue import resolve_alias
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.safety_checks import identity, machines
 
 
-def findings(
+def check_bootstrap_safety(
     cluster: Cluster, facts: Mapping[str, Facts], others: Sequence[Problem], unchecked: Mapping[str, Facts]
 ) -> Iterator[Problem]:
     """Yield a finding for each host that a refusal concerns, and an OK finding for each other host.
@@ -28,13 +28,17 @@ def findings(
     being checked themselves.
     """
     reported_errors = {
-        (canonical(finding.id), finding.hosts) for finding in others if finding.severity is Severity.ERROR
+        (resolve_alias(finding.id), finding.hosts) for finding in others if finding.severity is Severity.ERROR
     }
     all_facts = {**unchecked, **facts}
 
     # If a host belongs to another cluster or is listed twice, the other safety checks would give misleading advice.
-    identity_refusals = identity.refusals(cluster, all_facts) or list(machines.listed_twice(cluster, all_facts))
-    refusals = identity_refusals or safety_checks.refusals(cluster, facts, unchecked or None, in_steps=not unchecked)
+    identity_refusals = identity.find_refusals(cluster, all_facts) or list(
+        machines.find_duplicate_machines(cluster, all_facts)
+    )
+    refusals = identity_refusals or safety_checks.find_refusals(
+        cluster, facts, unchecked or None, in_steps=not unchecked
+    )
 
     for refusal in refusals:
         override = f"; to do it anyway: mesosctl bootstrap --accept {refusal.id}" if refusal.may_be_accepted else ""

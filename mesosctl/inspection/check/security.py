@@ -27,7 +27,7 @@ _mixed_roles = partial(Problem, "mixed-roles", (), severity=Severity.WARNING)
 _exposed_secret = partial(Problem, "agent-secrets", (), severity=Severity.WARNING)
 
 
-def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def check_security(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield the warnings of each of the three checks, or one OK finding for a check that has none.
 
     Nothing is yielded for a cluster that is not secured, because there everybody can become root on the agents anyway.
@@ -36,65 +36,71 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         return
 
     for check, gaps, ok_message in (
-        ("hardening-keys", _options(cluster), "all options of `hardening` are on"),
-        ("mixed-roles", _mixed_hosts(cluster), "no host runs both tasks and servers"),
-        ("agent-secrets", _agent_credentials(cluster, facts), "agent-only hosts hold nothing but their own identity"),
+        ("hardening-keys", _check_hardening_keys(cluster), "all options of `hardening` are on"),
+        ("mixed-roles", _check_mixed_hosts(cluster), "no host runs both tasks and servers"),
+        (
+            "agent-secrets",
+            _check_agent_credentials(cluster, facts),
+            "agent-only hosts hold nothing but their own identity",
+        ),
     ):
         yield from list(gaps) or [Problem(check, (), ok_message, severity=Severity.OK)]
 
 
-def _opt_in(key: str, value: str = "true") -> str:
+def _advise_opt_in(key: str, value: str = "true") -> str:
     """Return the advice to set a key of `hardening`."""
     return f"add `{key}: {value}` under `hardening` in the inventory, then run: mesosctl bootstrap"
 
 
-def _opt_in_with_task_user(hardening: Hardening, key: str) -> str:
+def _advise_opt_in_with_task_user(hardening: Hardening, key: str) -> str:
     """Return the advice to set a key that depends on `task_user`, and mention that key if it is missing."""
-    return _opt_in(key) if hardening.task_user else f"{_opt_in(key)}; it needs `task_user`"
+    return _advise_opt_in(key) if hardening.task_user else f"{_advise_opt_in(key)}; it needs `task_user`"
 
 
-def _separation_of_tasks(hardening: Hardening) -> Iterator[Problem]:
+def _check_task_separation(hardening: Hardening) -> Iterator[Problem]:
     """Yield a gap for each key that would isolate tasks from the host or from other groups' apps, and is off."""
     if not hardening.no_new_privileges:
         message = "tasks can use setuid programs, and outlive their app through cron"
-        yield _hardening_gap(message, _opt_in_with_task_user(hardening, "no_new_privileges"))
+        yield _hardening_gap(message, _advise_opt_in_with_task_user(hardening, "no_new_privileges"))
     if not hardening.private_directories:
-        yield _hardening_gap("tasks can read the volumes of other groups", _opt_in("private_directories"))
+        yield _hardening_gap("tasks can read the volumes of other groups", _advise_opt_in("private_directories"))
     if not hardening.private_images:
         yield _hardening_gap(
-            "apps can run the private images of other groups from an agent's cache", _opt_in("private_images")
+            "apps can run the private images of other groups from an agent's cache", _advise_opt_in("private_images")
         )
 
 
-def _options(cluster: Cluster) -> Iterator[Problem]:
+def _check_hardening_keys(cluster: Cluster) -> Iterator[Problem]:
     """Yield a gap for each key of `hardening` that is off, or cannot have its full effect."""
-    yield from _administrators(cluster)
-    yield from _zookeeper_root(cluster)
-    yield from _accounts_of_tasks(cluster)
+    yield from _check_administrators(cluster)
+    yield from _check_zookeeper_root(cluster)
+    yield from _check_task_accounts(cluster)
     if cluster.can(Capability.TASK_SEPARATION):
-        yield from _separation_of_tasks(cluster.hardening)
+        yield from _check_task_separation(cluster.hardening)
     if cluster.with_role(Role.MONITORING) and not cluster.hardening.protect_monitoring:
         yield _hardening_gap(
-            "Prometheus and the node exporters need neither TLS nor a login", _opt_in("protect_monitoring")
+            "Prometheus and the node exporters need neither TLS nor a login", _advise_opt_in("protect_monitoring")
         )
-    yield from _node_key(cluster)
+    yield from _check_node_key(cluster)
 
 
-def _administrators(cluster: Cluster) -> Iterator[Problem]:
+def _check_administrators(cluster: Cluster) -> Iterator[Problem]:
     """Yield a gap if the inventory declares Mesos credentials, but does not say which belong to administrators."""
     authentication = cluster.mesos.authentication
     if cluster.hardening.admin_credentials is None and authentication:
         admins = [
-            name for name in authentication.credentials if name != OPERATOR and logins.kind_of(cluster, name) == "admin"
+            name
+            for name in authentication.credentials
+            if name != OPERATOR and logins.choose_login_kind(cluster, name) == "admin"
         ]
         yield _hardening_gap(
             "every credential of mesos.authentication.credentials is an administrator's, even a framework's"
             + (f": {host_list(admins, _WIDTH)}" if admins else ""),
-            _opt_in("admin_credentials", "[]") + "; list the credentials of people in it",
+            _advise_opt_in("admin_credentials", "[]") + "; list the credentials of people in it",
         )
 
 
-def _zookeeper_root(cluster: Cluster) -> Iterator[Problem]:
+def _check_zookeeper_root(cluster: Cluster) -> Iterator[Problem]:
     """Yield a gap if anonymous clients may be able to create nodes under ZooKeeper's root."""
     if cluster.with_role(Role.ZOOKEEPER):
         message = "ZooKeeper's root accepts anonymous writes, which can fill its memory"
@@ -103,26 +109,26 @@ def _zookeeper_root(cluster: Cluster) -> Iterator[Problem]:
                 f"{message}, unless you have closed it", "see docs/security.md#apache-mesos-and-clusterd"
             )
         elif not cluster.hardening.protect_zookeeper_root:
-            yield _hardening_gap(message, _opt_in("protect_zookeeper_root"))
+            yield _hardening_gap(message, _advise_opt_in("protect_zookeeper_root"))
 
 
-def _accounts_of_tasks(cluster: Cluster) -> Iterator[Problem]:
+def _check_task_accounts(cluster: Cluster) -> Iterator[Problem]:
     """Yield a gap if apps run as root by default, and one if all groups of apps share a Unix account."""
     hardening = cluster.hardening
     if not hardening.task_user and cluster.marathon.flags.get("mesos_user", "root") == "root":
         yield _hardening_gap(
-            "apps run as root unless they set `user`", f"{_opt_in('task_user', 'mesos-task')}. {_OWNERS}"
+            "apps run as root unless they set `user`", f"{_advise_opt_in('task_user', 'mesos-task')}. {_OWNERS}"
         )
     if not hardening.group_users and cluster.can(Capability.TASK_SEPARATION):
         message = "the commands of all groups share an account, and can read each other's secrets"
-        yield _hardening_gap(message, f"{_opt_in_with_task_user(hardening, 'group_users')}. {_OWNERS}")
+        yield _hardening_gap(message, f"{_advise_opt_in_with_task_user(hardening, 'group_users')}. {_OWNERS}")
 
 
-def _node_key(cluster: Cluster) -> Iterator[Problem]:
+def _check_node_key(cluster: Cluster) -> Iterator[Problem]:
     """Yield a gap if the SSH key with which the masters log in to the other hosts allows more than is needed."""
     if not cluster.hardening.restrict_node_key:
         yield _hardening_gap(
-            "the nodes' SSH key on the masters opens a root shell on every host", _opt_in("restrict_node_key")
+            "the nodes' SSH key on the masters opens a root shell on every host", _advise_opt_in("restrict_node_key")
         )
     elif not all(is_address(host.address) for host in cluster.with_role(Role.MASTER)):
         yield _hardening_gap(
@@ -131,7 +137,7 @@ def _node_key(cluster: Cluster) -> Iterator[Problem]:
         )
 
 
-def _mixed_hosts(cluster: Cluster) -> Iterator[Problem]:
+def _check_mixed_hosts(cluster: Cluster) -> Iterator[Problem]:
     """Yield a warning if an agent shares its host with ZooKeeper, a master or Marathon."""
     if mixed := [host.name for host in cluster.with_role(Role.AGENT) if host.is_server]:
         yield _mixed_roles(
@@ -140,7 +146,7 @@ def _mixed_hosts(cluster: Cluster) -> Iterator[Problem]:
         )
 
 
-def _agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a warning for each way in which an agent's host holds, or once held, more than its own credential.
 
     The cases are a credential that all agents share, and servers' passwords that have not been rotated since.
@@ -156,7 +162,7 @@ def _agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator
         return
 
     states = {name: host_facts.mesos.logins for name, host_facts in facts.items()}
-    if not logins.agents_have_own(cluster):
+    if not logins.agents_have_own_credentials(cluster):
         yield _exposed_secret(
             "agents share one credential, because the inventory decides who may register",
             "remove mesos.authentication.agents, and `register_agents` and `permissive` from the ACLs",

@@ -14,9 +14,9 @@ from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 
 
-def findings(view: HostView) -> Iterator[Problem]:
+def check_root_login(view: HostView) -> Iterator[Problem]:
     """Yield a warning if the host's sshd refuses the masters' login as root, and otherwise an OK finding."""
-    if setting := obstacle(view.cluster, view.facts):
+    if setting := find_blocking_sshd_setting(view.cluster, view.facts):
         yield view.warning(
             "start-scripts",
             f"sshd refuses the masters' login as root ({setting}), so mesos-start-cluster.sh and the related scripts "
@@ -27,9 +27,9 @@ def findings(view: HostView) -> Iterator[Problem]:
         yield view.ok("start-scripts", "sshd's settings let the masters log in as root")
 
 
-def obstacle(cluster: Cluster, facts: Facts) -> str:
+def find_blocking_sshd_setting(cluster: Cluster, facts: Facts) -> str:
     """Return the setting of a host's sshd that refuses the nodes' key from one of the masters, or "" if none does."""
     is_restricted = cluster.hardening.restrict_node_key
     masters = cluster.with_role(Role.MASTER)
-    obstacles = (facts.root_login.obstacle(master.ip, has_forced_command=is_restricted) for master in masters)
+    obstacles = (facts.root_login.find_obstacle(master.ip, has_forced_command=is_restricted) for master in masters)
     return next(filter(None, obstacles), "")

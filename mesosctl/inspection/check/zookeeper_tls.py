@@ -17,22 +17,22 @@ from mesosctl.tasks.zookeeper import tls
 PLAIN = "a password and ACLs protect the data, but connections are not encrypted and servers do not verify each other"
 
 
-def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def check_zookeeper_tls(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield one finding for the whole cluster, provided that it is secured and a ZooKeeper host has answered."""
     if cluster.secure and any(host.name in facts for host in cluster.with_role(Role.ZOOKEEPER)):
-        message, fix = _judge(cluster, facts)
+        message, fix = _assess_encryption(cluster, facts)
         severity = Severity.WARNING if fix else Severity.OK
         yield Problem("zookeeper-tls", (), message, fix, severity=severity)
 
 
-def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
+def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
     """Return the finding's message and its fix. The first obstacle to TLS decides; without one, the fix is empty."""
-    if custom_keys := tls.own_settings(cluster):
+    if custom_keys := tls.find_operator_settings(cluster):
         return (
             f"mesosctl does not set up TLS for ZooKeeper, because zookeeper.settings has {', '.join(custom_keys)}",
             "make sure that your settings encrypt the connections (docs/security.md#zookeeper)",
         )
-    if version := tls.old_version(cluster, facts):
+    if version := tls.find_too_old_version(cluster, facts):
         return (
             f"ZooKeeper {version} is too old for TLS: {PLAIN}",
             f"set zookeeper.tarball to {tls.OLDEST} or later, or let only the cluster's hosts connect (firewall)",
@@ -46,7 +46,7 @@ def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
     without_tls: list[str] = []
     for name, server in servers.items():
         has_zookeeper = server.ours or server.serves
-        if has_zookeeper and tls.configured(server) < TlsPhase.REQUIRED:
+        if has_zookeeper and tls.read_configured_phase(server) < TlsPhase.REQUIRED:
             without_tls.append(name)
     if without_tls:
         return (

@@ -12,7 +12,7 @@ from mesosctl.engine.run import Run
 from mesosctl.facts.proxy import TrialResult
 from mesosctl.inspection.proxy import proxy_processes
 from mesosctl.inspection.proxy.proxy_processes import AgentProxy
-from mesosctl.problems import Problem, merged
+from mesosctl.problems import Problem, merge_problems
 
 
 def find(run: Run, agents: Mapping[str, AgentProxy]) -> list[Problem]:
@@ -21,10 +21,14 @@ def find(run: Run, agents: Mapping[str, AgentProxy]) -> list[Problem]:
     The hosts' facts must include the results of the proxy test (`trials`). `agents` has the settings of the running
     agents, by host name.
     """
-    return merged([*_unreachable(run), *_outdated(run, agents)]) if run.cluster.proxy.configured else []
+    return (
+        merge_problems([*_find_unreachable_proxies(run), *_find_outdated_agents(run, agents)])
+        if run.cluster.proxy.configured
+        else []
+    )
 
 
-def _unreachable(run: Run) -> Iterator[Problem]:
+def _find_unreachable_proxies(run: Run) -> Iterator[Problem]:
     fix = "start the proxy, or check the firewalls in between; `mesosctl proxy set URL` changes to another"
     for host in run.alive:
         for trial in run.facts[host.name].proxy.trials:
@@ -32,8 +36,8 @@ def _unreachable(run: Run) -> Iterator[Problem]:
                 yield Problem("proxy-unreachable", (host.name,), trial.message, fix, title="the proxy does not answer")
 
 
-def _outdated(run: Run, agents: Mapping[str, AgentProxy]) -> Iterator[Problem]:
+def _find_outdated_agents(run: Run, agents: Mapping[str, AgentProxy]) -> Iterator[Problem]:
     fix = "`mesosctl bootstrap` gives the agents the inventory's settings; tasks keep running"
     for name, running in agents.items():
-        if evidence := "\n".join(proxy_processes.deviations(run.cluster, running)):
+        if evidence := "\n".join(proxy_processes.describe_deviations(run.cluster, running)):
             yield Problem("proxy-outdated", (name,), evidence, fix, title="agents have outdated proxy settings")

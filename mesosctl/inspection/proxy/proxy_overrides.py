@@ -19,11 +19,11 @@ from xml.etree import ElementTree
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyOverride
 from mesosctl.model import Cluster, Host, Proxy, Role
-from mesosctl.tasks.common.proxy_url import server, with_login
+from mesosctl.tasks.common.proxy_url import extract_server, with_login
 from mesosctl.tasks.proxy import agent, maven_settings, package_managers, shells
 from mesosctl.tasks.proxy import docker as docker_proxy
 
@@ -41,11 +41,11 @@ def gather(run: Run) -> dict[str, list[ProxyOverride]]:
     """Return the overrides on each host of a run that answered, by host name."""
     if not run.cluster.proxy.configured:
         return {}
-    answers = ask(run, "proxy overrides", lambda host: program(run.cluster, host, with_environments=True))
+    answers = ask(run, "proxy overrides", lambda host: build_program(run.cluster, host, with_environments=True))
     return {host.name: read(run.cluster.proxy, answers[host.name]) for host in run.hosts if host.name in answers}
 
 
-def program(cluster: Cluster, host: Host, root: str = "", *, with_environments: bool = False) -> str:
+def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environments: bool = False) -> str:
     """Return the shell program that prints a host's other proxy settings. `root` is put before all paths.
 
     With `with_environments`, it also prints the proxy variables that shells and systemd's units really get.
@@ -61,9 +61,9 @@ def program(cluster: Cluster, host: Host, root: str = "", *, with_environments: 
         "drop_in": docker_proxy.DROP_IN,
     }
 
-    text = script("inspection/proxy/proxy_overrides.sh", variables)
+    text = render_script("inspection/proxy/proxy_overrides.sh", variables)
     if with_environments and cluster.proxy.tools.profile:
-        text += agent.functions() + script("inspection/proxy/proxy_environments.sh", {})
+        text += agent.read_shell_functions() + render_script("inspection/proxy/proxy_environments.sh", {})
     return text
 
 
@@ -77,10 +77,12 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
     overrides = []
     for line in answer.all("override"):
         kind, content, path = line.split(" ", 2)
-        for scheme, value in _settings(kind, base64.b64decode(content)):
+        for scheme, value in _parse_settings(kind, base64.b64decode(content)):
             expected = with_login(proxy, declared.get(scheme.lower()))
-            if expected and _normal(value) != _normal(expected):
-                overrides.append(_override("docker" if kind == "daemon.json" else kind, path, value, expected))
+            if expected and _normalize_address(value) != _normalize_address(expected):
+                overrides.append(
+                    _make_file_override("docker" if kind == "daemon.json" else kind, path, value, expected)
+                )
                 break
 
     from_environments: dict[str, ProxyOverride] = {}
@@ -88,13 +90,19 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
         kind, content, path = [*line.split(" ", 2), ""][:3]
         name, _, value = base64.b64decode(content).decode(errors="replace").partition("=")
         expected = with_login(proxy, declared.get(name.lower().removesuffix("_proxy")))
-        if expected and _normal(value) != _normal(expected) and all(path != known.path for known in overrides):
-            from_environments.setdefault(path or kind, _of_environment(kind, path, name, _instead(value, expected)))
+        if (
+            expected
+            and _normalize_address(value) != _normalize_address(expected)
+            and all(path != known.path for known in overrides)
+        ):
+            from_environments.setdefault(
+                path or kind, _make_environment_override(kind, path, name, _describe_difference(value, expected))
+            )
 
     return [*overrides, *from_environments.values()]
 
 
-def _settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
+def _parse_settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
     """Yield the scheme and the proxy address of each setting in a file's content. `kind` selects the syntax."""
     text = content.decode(errors="replace")
     if kind == "apt":
@@ -102,16 +110,16 @@ def _settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
     elif kind == "git":
         yield "any", text.splitlines()[-1].partition(" ")[2]
     elif kind == "daemon.json":
-        yield from _daemon_json(text)
+        yield from _parse_daemon_json(text)
     elif kind == "maven":
-        yield from _maven(content)
+        yield from _find_maven_overrides(content)
     else:
         lines = (line.partition(" #")[0] for line in text.splitlines() if not re.match(r"\s*(#|;|alias )", line))
         # Skip values with `$`, because we cannot know what the shell expands them to.
         yield from (setting for line in lines for setting in VARIABLE.findall(line) if "$" not in setting[1])
 
 
-def _daemon_json(text: str) -> list[tuple[str, str]]:
+def _parse_daemon_json(text: str) -> list[tuple[str, str]]:
     """Return the scheme and the address of each proxy in Docker's daemon.json, or nothing if the file is invalid."""
     try:
         proxies = json.loads(text.removeprefix("\ufeff"))["proxies"]
@@ -120,7 +128,7 @@ def _daemon_json(text: str) -> list[tuple[str, str]]:
         return []
 
 
-def _maven(content: bytes) -> list[tuple[str, str]]:
+def _find_maven_overrides(content: bytes) -> list[tuple[str, str]]:
     """Return the scheme and the address of each proxy in Maven's settings.xml that is listed before mesosctl's.
 
     Maven uses the first proxy for a scheme. If the file has none of mesosctl's yet, nothing is an override, because
@@ -137,18 +145,18 @@ def _maven(content: bytes) -> list[tuple[str, str]]:
     ]
 
 
-def _normal(address: str) -> str:
+def _normalize_address(address: str) -> str:
     return unquote(address).removeprefix("http://").rstrip("/")
 
 
-def _instead(value: str, expected: str) -> str:
+def _describe_difference(value: str, expected: str) -> str:
     """Describe how a setting differs from the declared address, without revealing credentials."""
     if value.upper() in ("", "DIRECT", "FALSE"):
         return "no proxy"
-    return "another login" if server(value) == server(expected) else server(value)
+    return "another login" if extract_server(value) == extract_server(expected) else extract_server(value)
 
 
-def _of_environment(kind: str, path: str, variable: str, difference: str) -> ProxyOverride:
+def _make_environment_override(kind: str, path: str, variable: str, difference: str) -> ProxyOverride:
     """Return the override for a variable in an environment. `path` is the file that sets it, or "" if none was
     found.
     """
@@ -165,14 +173,12 @@ def _of_environment(kind: str, path: str, variable: str, difference: str) -> Pro
     return ProxyOverride(tool="profile", path=path, message=message, fix=fix)
 
 
-def _override(tool: str, path: str, value: str, expected: str) -> ProxyOverride:
+def _make_file_override(tool: str, path: str, value: str, expected: str) -> ProxyOverride:
     """Return the override for a tool's configuration file that sets the proxy `value` in place of `expected`."""
     fix = "remove the proxy settings from that file"
     if tool == "docker":
         fix += ", then drain the host and restart Docker, which can end its containers"
     elif tool == "maven":
         fix = "`mesosctl proxy set` puts the inventory's proxy first again"
-    message = (
-        f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {_instead(value, expected)}"
-    )
+    message = f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {_describe_difference(value, expected)}"
     return ProxyOverride(tool=tool, path=path, message=message, fix=fix)

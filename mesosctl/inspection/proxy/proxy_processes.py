@@ -16,12 +16,12 @@ from mesosctl.clients.answers import Spec
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.support.text import plural, printable, some
+from mesosctl.support.text import list_some, plural, printable
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.proxy import agent
@@ -64,12 +64,12 @@ def gather(run: Run, *, with_tasks: bool = False) -> dict[str, AgentProxy]:
     # The agent of Apache Mesos does not pass its environment to tasks, so no restart would change a task's proxy.
     with_tasks = with_tasks and run.cluster.can(Capability.CONTAINER_PROXY)
 
-    hosts, text = [host for host in run.alive if host.has(Role.AGENT)], program(with_tasks=with_tasks)
+    hosts, text = [host for host in run.alive if host.has(Role.AGENT)], build_program(with_tasks=with_tasks)
     answers = ask(run, "proxy of the agents", lambda host: text, hosts=hosts)
     return {host.name: running for host in hosts if host.name in answers and (running := read(answers[host.name]))}
 
 
-def program(*, with_tasks: bool = False) -> str:
+def build_program(*, with_tasks: bool = False) -> str:
     """Return the shell program that prints the proxy variables of a host's agent, and optionally of its tasks."""
     variables = {
         "containers": agent.CONTAINERS,
@@ -77,7 +77,7 @@ def program(*, with_tasks: bool = False) -> str:
         "module": agent.CONTAINERS_MODULE,
         "with_tasks": "1" if with_tasks else "",
     }
-    return agent.functions() + script("inspection/proxy/proxy_processes.sh", variables)
+    return agent.read_shell_functions() + render_script("inspection/proxy/proxy_processes.sh", variables)
 
 
 def read(answer: PrintedValues) -> AgentProxy | None:
@@ -89,32 +89,34 @@ def read(answer: PrintedValues) -> AgentProxy | None:
     for words in (line.split(" ") for line in answer.all("task")):
         # A line begins with the kind, the app and the task. The variables follow.
         if len(words) >= 3:
-            by_task[tuple(words[:3])].append(_variables(words[3:]))
+            by_task[tuple(words[:3])].append(_parse_variables(words[3:]))
 
     tasks = [
         TaskProxy(app=app, id=id, in_docker=kind == "container", environments=environments)
         for (kind, app, id), environments in by_task.items()
     ]
     return AgentProxy(
-        variables=_variables(answer.all("agent")), containers=_variables(answer.all("containers")), tasks=tasks
+        variables=_parse_variables(answer.all("agent")),
+        containers=_parse_variables(answer.all("containers")),
+        tasks=tasks,
     )
 
 
-def _variables(assignments: Iterable[str]) -> Variables:
+def _parse_variables(assignments: Iterable[str]) -> Variables:
     pairs = (assignment.partition("=") for assignment in assignments)
     return {name: value.replace(" ", "") for name, _, value in pairs}
 
 
-def deviations(cluster: Cluster, running: AgentProxy) -> Iterator[str]:
+def describe_deviations(cluster: Cluster, running: AgentProxy) -> Iterator[str]:
     """Yield a sentence for each way in which new tasks would not get the declared proxy. Credentials are not shown."""
-    declared, tools = dict(proxy_url.variables(cluster)), cluster.proxy.tools
-    if tools.profile and (deviation := _deviation(running.variables, declared)):
+    declared, tools = dict(proxy_url.list_variables(cluster)), cluster.proxy.tools
+    if tools.profile and (deviation := _describe_deviation(running.variables, declared)):
         yield f"the running agent gives fetches and new tasks {deviation}"
-    if tools.containers and (deviation := _deviation(running.containers, declared)):
+    if tools.containers and (deviation := _describe_deviation(running.containers, declared)):
         yield f"the running agent gives new Docker tasks {deviation}"
 
 
-def _deviation(present: Variables, declared: Variables) -> str:
+def _describe_deviation(present: Variables, declared: Variables) -> str:
     """Describe the first declared variable that is missing or different in `present`. Return "" if there is none."""
     for name, value in declared.items():
         actual = present.get(name, "")
@@ -123,15 +125,15 @@ def _deviation(present: Variables, declared: Variables) -> str:
         if name == "no_proxy":
             listed = set(actual.split(","))
             if missing := [entry for entry in value.split(",") if entry not in listed]:
-                return f"a no_proxy without {some(missing, 'entries')}"
-        elif proxy_url.server(actual) != proxy_url.server(value):
-            return f"the proxy {proxy_url.server(actual)} instead of {proxy_url.server(value)}"
+                return f"a no_proxy without {list_some(missing, 'entries')}"
+        elif proxy_url.extract_server(actual) != proxy_url.extract_server(value):
+            return f"the proxy {proxy_url.extract_server(actual)} instead of {proxy_url.extract_server(value)}"
         elif actual != value:
             return "another login for the proxy"
     return ""
 
 
-def outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[str]:
+def find_outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[str]:
     """Return the ids of the apps and pods to which a restart would give other proxy settings.
 
     Variables that an app's definition sets itself are ignored, so Marathon is asked for the definitions.
@@ -140,7 +142,7 @@ def outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[str]:
     if not suspects:
         return []
 
-    own_variables = _own_names_by_app(apis)
+    own_variables = _fetch_defined_variables(apis)
     if own_variables is None:
         # Marathon does not answer. It is better to list one app too many than to miss one.
         return sorted({printable(task.app) for task, _ in suspects})
@@ -153,7 +155,7 @@ def outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[str]:
     )
 
 
-def tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]) -> list[OutdatedTask]:
+def find_tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]) -> list[OutdatedTask]:
     """Return the tasks to which a restart would give another proxy or other credentials.
 
     Differences in no_proxy do not count, because that list changes with every host that joins or leaves. If Marathon
@@ -169,7 +171,7 @@ def tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]) -> 
         return []
 
     with closing(ClusterApis(cluster, via_ssh=True)) as apis:
-        own_variables = _own_names_by_app(apis)
+        own_variables = _fetch_defined_variables(apis)
 
     outdated: list[OutdatedTask] = []
     for host, task, running in suspects:
@@ -190,21 +192,23 @@ def _has_old_proxy(task: TaskProxy, running: AgentProxy, own_names: Iterable[str
     return _is_outdated(task, running, {*own_names, "no_proxy"})
 
 
-def _own_names_by_app(apis: ClusterApis) -> dict[str, set[str]] | None:
+def _fetch_defined_variables(apis: ClusterApis) -> dict[str, set[str]] | None:
     """Return the names of the variables that each app and pod defines, by id, or None if Marathon does not answer."""
     try:
-        return {shown.id: _own_names(shown.spec) for shown in (*apis.marathon.apps(), *apis.marathon.pods())}
+        return {
+            shown.id: _list_defined_variables(shown.spec) for shown in (*apis.marathon.apps(), *apis.marathon.pods())
+        }
     except MesosctlError:
         return None
 
 
-def outdated_apps_of(cluster: Cluster, agents: Iterable[AgentProxy]) -> list[str]:
+def connect_and_find_outdated_apps(cluster: Cluster, agents: Iterable[AgentProxy]) -> list[str]:
     """Like `find_outdated_apps`, but open a connection to the cluster's APIs for this call."""
     with closing(ClusterApis(cluster, via_ssh=True)) as apis:
-        return outdated_apps(agents, apis)
+        return find_outdated_apps(agents, apis)
 
 
-def restart_advice(apps: Sequence[str]) -> str:
+def format_restart_advice(apps: Sequence[str]) -> str:
     """Return the message that asks the operator to restart these outdated apps."""
     if len(apps) == 1:
         return f"{apps[0]} still runs with the previous proxy settings\n  → mesosctl app restart {apps[0]}"
@@ -232,7 +236,7 @@ def _is_outdated(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] 
     )
 
 
-def _own_names(definition: Spec) -> set[str]:
+def _list_defined_variables(definition: Spec) -> set[str]:
     """Return the names of the variables that an app, or a pod and its containers, set in their definition."""
     parts = (definition, *definition.get("containers", ()))
     return {name for part in parts for name in part.get("env") or part.get("environment") or ()}

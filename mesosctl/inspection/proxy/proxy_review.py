@@ -68,7 +68,7 @@ class RoutesReview:
         return not (has_wrong_route or has_failed_trial or any(self.overrides.values()))
 
 
-def checked_url(url: str) -> str:
+def normalize_test_url(url: str) -> str:
     """Return a URL to test, with `http://` added if it has no scheme. Raises UsageError if it cannot be tested."""
     parts = urlsplit(url if "://" in url else f"http://{url}/")
     if parts.scheme not in proxy_routes.PORTS or not parts.hostname or any(character.isspace() for character in url):

@@ -16,10 +16,10 @@ from urllib.parse import urlsplit
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy import shells
 from mesosctl.tasks.proxy.tool import ProbePhase, ProxyTool, RouteProbe
@@ -73,7 +73,7 @@ class Route:
         return self.declared is not None and self.way not in (self.declared, Way.UNKNOWN) and not self.excuse
 
 
-def addresses(cluster: Cluster) -> list[str]:
+def list_default_addresses(cluster: Cluster) -> list[str]:
     """Return the addresses to test by default: an external one, each entry of no_proxy, and each node."""
     exceptions = cluster.proxy.no_proxy
     names = [name for name in exceptions.hosts if "*" not in name]
@@ -81,7 +81,7 @@ def addresses(cluster: Cluster) -> list[str]:
     networks = (ipaddress.ip_network(cidr, strict=False) for cidr in exceptions.cidrs)
     names += [str(next(network.hosts(), network.network_address)) for network in networks]
     names += [name for host in cluster.hosts for name in host.names_in_cluster]
-    return [*EXTERNAL, *dict.fromkeys(f"http://{bracketed(name)}/" for name in names)]
+    return [*EXTERNAL, *dict.fromkeys(f"http://{bracket_ipv6(name)}/" for name in names)]
 
 
 def list_probes() -> list[RouteProbe]:
@@ -112,8 +112,8 @@ def build_program(web: Sequence[str], git: Sequence[str]) -> str:
     probes = list_probes()
     variables = {"home": "/root", "addresses": " ".join(web), "git_addresses": " ".join(git)}
     parts = [
-        script("inspection/proxy/proxy_env.sh", variables),
-        script("inspection/proxy/proxy_routes.sh", {}),
+        render_script("inspection/proxy/proxy_env.sh", variables),
+        render_script("inspection/proxy/proxy_routes.sh", {}),
         *(probe.functions.removeprefix("\n") for probe in probes),
         "\n",
         *(f"{line}\n" for line in _build_main_lines(probes)),
@@ -189,15 +189,15 @@ def read(
                 way, via = _classify_proxy(probe.find_proxy(answer, address))
             else:
                 # The messages about git:// addresses come from git too, and carry its name.
-                way, via = way_of(address, messages.get((probe.name.removesuffix("://"), address), []))
+                way, via = infer_way(address, messages.get((probe.name.removesuffix("://"), address), []))
 
-            declared = declared_way(cluster, host, probe.name, address)
+            declared = find_declared_way(cluster, host, probe.name, address)
             misses_exception = way is Way.PROXY and declared is Way.DIRECT
             excuse = probe.find_excuse(cluster, urlsplit(address).hostname or "") if misses_exception else ""
             yield Route(tool=probe.name, address=address, way=way, via=via, declared=declared, excuse=excuse)
 
 
-def declared_way(cluster: Cluster, host: Host, probe_name: str, address: str) -> Way | None:
+def find_declared_way(cluster: Cluster, host: Host, probe_name: str, address: str) -> Way | None:
     """Return the way that a probe's program should take to an address, or None if the inventory leaves it open."""
     tool, probe = _find_probe(probe_name)
     inherits_proxy = probe.reads_variables and shells.TOOL.is_configured_on(cluster, host)
@@ -225,7 +225,7 @@ def _classify_proxy(proxy: str | None) -> tuple[Way, str]:
     return (Way.PROXY if proxy else Way.DIRECT), proxy
 
 
-def way_of(address: str, lines: Sequence[str]) -> tuple[Way, str]:
+def infer_way(address: str, lines: Sequence[str]) -> tuple[Way, str]:
     """Return the way to an address, and the proxy or "", as shown by a program's messages in `lines`."""
     parts = urlsplit(address)
     target = (parts.hostname or "", parts.port or PORTS.get(parts.scheme, 0))
@@ -263,7 +263,7 @@ def _compare_with_target(target: tuple[str, int], named: Mapping[str, str | None
     host, port = (named["host"] or "").strip("[]"), int(named.get("port") or 0)
     if host.lower() == target[0] and port in (0, target[1]):
         return Way.DIRECT, ""
-    return Way.PROXY, f"{bracketed(host)}:{port}" if port else host
+    return Way.PROXY, f"{bracket_ipv6(host)}:{port}" if port else host
 
 
 def _find_git_way(host: str, lines: Sequence[str]) -> tuple[Way, str]:

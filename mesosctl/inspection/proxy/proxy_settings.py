@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy.proxy_processes import AgentProxy
@@ -45,7 +45,7 @@ def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSet
     """Return the settings on each host of a run. Those of programs that are not installed are left out."""
     text = build_program()
     answers = ask(
-        run, "proxy show", lambda host: text + script("facts/proxy.sh", proxy_facts.variables(run.cluster, host))
+        run, "proxy show", lambda host: text + render_script("facts/proxy.sh", proxy_facts.variables(run.cluster, host))
     )
 
     settings = {host.name: read(run.cluster, host, answers[host.name]) for host in run.hosts if host.name in answers}
@@ -58,8 +58,8 @@ def build_program() -> str:
     """Return the shell program that prints the settings of every tool on a host."""
     readers = [reader for _, reader in _list_readers()]
     parts = [
-        script("inspection/proxy/proxy_env.sh", {"home": "/root"}),
-        script("inspection/proxy/proxy_settings.sh", {}),
+        render_script("inspection/proxy/proxy_env.sh", {"home": "/root"}),
+        render_script("inspection/proxy/proxy_settings.sh", {}),
         *(reader.functions for reader in readers),
         *(reader.script for reader in readers),
     ]
@@ -128,7 +128,7 @@ def _compare_agent_settings(cluster: Cluster, running: AgentProxy) -> Iterator[T
         ("agent", tools.profile, running.variables),
         ("containers", tools.containers, running.containers),
     ):
-        declared = dict(proxy_url.variables(cluster)) if is_on else {}
+        declared = dict(proxy_url.list_variables(cluster)) if is_on else {}
 
         for key in dict.fromkeys([*declared, *present]):
             value, expected = _hide_login(present.get(key, "")), _hide_login(declared.get(key, ""))

@@ -14,11 +14,11 @@ from collections.abc import Sequence
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyTrial, TrialResult
 from mesosctl.model import Host, Proxy, ProxyUrl
-from mesosctl.tasks.common.proxy_url import login
+from mesosctl.tasks.common.proxy_url import format_login
 
 TARGET = "mesosctl.invalid"
 SECONDS = 15
@@ -41,16 +41,16 @@ def gather(run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = 
     if not proxy.configured:
         return {}
 
-    hosts, text = run.alive if hosts is None else hosts, program(proxy)
+    hosts, text = run.alive if hosts is None else hosts, build_program(proxy)
     trials: dict[str, list[ProxyTrial]] = {}
     for batch in (hosts[:1], hosts[1:]):
-        if not any(map(refused, trials.values())):
+        if not any(map(find_refused_login, trials.values())):
             answers = ask(run, "proxy trial", lambda host: text, hosts=batch)
             trials |= {host.name: read(proxy, answers[host.name]) for host in batch if host.name in answers}
     return trials
 
 
-def refused(trials: Sequence[ProxyTrial]) -> ProxyTrial | None:
+def find_refused_login(trials: Sequence[ProxyTrial]) -> ProxyTrial | None:
     """Return the first result in which a proxy refused the credentials, or None."""
     return next((trial for trial in trials if trial.result is TrialResult.REFUSED), None)
 
@@ -60,12 +60,12 @@ def has_failed(trials: Sequence[ProxyTrial]) -> bool:
     return any(trial.result in (TrialResult.REFUSED, TrialResult.UNREACHABLE) for trial in trials)
 
 
-def program(proxy: Proxy) -> str:
+def build_program(proxy: Proxy) -> str:
     """Return the shell program that sends the test requests. It contains the password."""
-    text = script("inspection/proxy/proxy_trial.sh", {"seconds": str(SECONDS), "ca": "".join(proxy.authorities)})
-    for number, url in enumerate(_urls(proxy)):
+    text = render_script("inspection/proxy/proxy_trial.sh", {"seconds": str(SECONDS), "ca": "".join(proxy.authorities)})
+    for number, url in enumerate(_list_distinct_urls(proxy)):
         call = f"try_proxy {number} {url.scheme} {shlex.quote(url.host)} {url.port}"
-        text += " && ".join(f"{call} {shlex.quote(request)}" for request in _requests(proxy, url)) + "\n"
+        text += " && ".join(f"{call} {shlex.quote(request)}" for request in _build_requests(proxy, url)) + "\n"
     return text
 
 
@@ -74,33 +74,33 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
 
     If a proxy got two requests, the result that comes first in `TrialResult` counts.
     """
-    urls, order = _urls(proxy), list(TrialResult)
+    urls, order = _list_distinct_urls(proxy), list(TrialResult)
     by_proxy: dict[str, list[ProxyTrial]] = {}
     for number, outcome in answer.pairs("trial"):
         status, _, detail = outcome.partition(" ")
-        by_proxy.setdefault(number, []).append(_trial(proxy, urls[int(number)], status, detail))
+        by_proxy.setdefault(number, []).append(_interpret_status(proxy, urls[int(number)], status, detail))
     return [min(trials, key=lambda trial: order.index(trial.result)) for trials in by_proxy.values()]
 
 
-def _urls(proxy: Proxy) -> list[ProxyUrl]:
+def _list_distinct_urls(proxy: Proxy) -> list[ProxyUrl]:
     return list(dict.fromkeys(url for url in (proxy.http, proxy.https, proxy.ftp) if url))
 
 
-def _requests(proxy: Proxy, url: ProxyUrl) -> list[str]:
+def _build_requests(proxy: Proxy, url: ProxyUrl) -> list[str]:
     """Return the HTTP requests to send to the proxy at `url`: a GET, a CONNECT, or both, depending on its use.
 
     Proxies have separate rules for plain requests and for tunnels.
     """
     headers = "User-Agent: mesosctl\r\nConnection: close\r\n"
     if proxy.username:
-        headers += f"Proxy-Authorization: Basic {base64.b64encode(login(proxy).encode()).decode()}\r\n"
+        headers += f"Proxy-Authorization: Basic {base64.b64encode(format_login(proxy).encode()).decode()}\r\n"
 
     plain = f"GET http://{TARGET}/ HTTP/1.1\r\nHost: {TARGET}\r\n{headers}\r\n"
     tunnel = f"CONNECT {TARGET}:443 HTTP/1.1\r\nHost: {TARGET}:443\r\n{headers}\r\n"
     return [request for request, uses in ((plain, (proxy.http, proxy.ftp)), (tunnel, (proxy.https,))) if url in uses]
 
 
-def _trial(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> ProxyTrial:
+def _interpret_status(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> ProxyTrial:
     """Turn the outcome of one request into a result, with a message and a fix.
 
     `status` is an HTTP status, `missing` or `error`. `detail` is accordingly the authentication methods that the proxy

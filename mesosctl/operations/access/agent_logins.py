@@ -23,7 +23,7 @@ from mesosctl.tasks.mesos import logins
 STAGE = Stage("logins", "Logins that the masters accept", ())
 
 
-def step(cluster: Cluster) -> Step:
+def make_logins_step(cluster: Cluster) -> Step:
     """Return the step that writes the logins file of `cluster` to the masters that read one. No service restarts."""
 
     def resources(_: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -32,7 +32,7 @@ def step(cluster: Cluster) -> Step:
     return Step(STAGE, resources)
 
 
-def masters_to_tell(context: ClusterReader) -> list[Host]:
+def find_masters_to_update(context: ClusterReader) -> list[Host]:
     """Return the masters outside `--limit` whose logins file must be updated too.
 
     They would otherwise refuse an agent that gets its first credential in this run. The result is empty if there is no
@@ -40,7 +40,9 @@ def masters_to_tell(context: ClusterReader) -> list[Host]:
     """
     cluster, facts, selected = context.cluster, context.facts, {host.name for host in context.limit.hosts}
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in selected and host.name in facts]
-    if not logins.agents_have_own(cluster) or all(_has_credential(cluster, host, facts[host.name]) for host in agents):
+    if not logins.agents_have_own_credentials(cluster) or all(
+        _has_credential(cluster, host, facts[host.name]) for host in agents
+    ):
         return []
 
     outside = [host for host in cluster.with_role(Role.MASTER) if host.name in facts.keys() - selected]
@@ -55,7 +57,7 @@ def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
     return facts.mesos.logins.uses_own and facts.mesos.agent_hostname in (None, agent_hostname(cluster, host))
 
 
-def ending_shared(context: ClusterReader) -> list[Step]:
+def make_steps_to_end_shared_login(context: ClusterReader) -> list[Step]:
     """Return the step that makes the masters stop accepting the credential that all agents used to share.
 
     It runs when an upgrade is finalized. The result is empty if no master accepts that credential, if `--limit` leaves
@@ -63,11 +65,11 @@ def ending_shared(context: ClusterReader) -> list[Step]:
     """
     cluster, facts = context.cluster, context.facts
     is_accepted = any(host_facts.mesos.logins.accepts_shared for host_facts in facts.values())
-    if not (logins.agents_have_own(cluster) and is_accepted):
+    if not (logins.agents_have_own_credentials(cluster) and is_accepted):
         return []
 
     may_still_be_needed = not context.is_whole or shared_login.is_in_use(cluster, facts)
-    return [] if may_still_be_needed else [step(shared_login.ended(cluster))]
+    return [] if may_still_be_needed else [make_logins_step(shared_login.refuse_shared_login(cluster))]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -82,14 +84,14 @@ class Revoked:
     """Whether the host knew secrets that other hosts use too. Only `mesosctl secure --rotate` invalidates those."""
 
 
-def revoked_with(cluster: Cluster, host: Host) -> Revoked | None:
+def find_revoked_secrets(cluster: Cluster, host: Host) -> Revoked | None:
     """Return what is revoked when `host` leaves, or None if the cluster is not secured or the host has no
     certificate.
     """
     vault = cluster.vault
-    if not (vault and vault.certified(host.name)):
+    if not (vault and vault.find_certificate(host.name)):
         return None
-    has_own_credential = host.has(Role.AGENT) and logins.agents_have_own(cluster)
+    has_own_credential = host.has(Role.AGENT) and logins.agents_have_own_credentials(cluster)
     return Revoked(
         credential=agent_principal(host.name) if has_own_credential else "",
         certificate=logins.are_used(cluster),

@@ -20,7 +20,7 @@ from mesosctl.model import DeclaredCluster, Host
 from mesosctl.settings import host_range
 from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks.identity import servers
-from mesosctl.transport.host_key_scan import HostKeyScan, State, not_stored, scan, store
+from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, select_unstored, store
 
 
 class KeyVerdict(Enum):
@@ -66,7 +66,7 @@ class TrustPlan:
     @property
     def added(self) -> list[KeyDecision]:
         """The keys that nobody on this machine has trusted so far."""
-        return self._with(KeyVerdict.NEW, KeyVerdict.REPLACED)
+        return self._select_decisions(KeyVerdict.NEW, KeyVerdict.REPLACED)
 
     @property
     def unconfirmed(self) -> list[KeyDecision]:
@@ -75,21 +75,21 @@ class TrustPlan:
 
     @property
     def to_store(self) -> list[KeyDecision]:
-        return [*self._with(KeyVerdict.COPIED), *self.added]
+        return [*self._select_decisions(KeyVerdict.COPIED), *self.added]
 
     @property
     def trusts_all(self) -> bool:
         return all(decision.is_trusted for decision in self.decisions)
 
     def servers_with(self, verdict: KeyVerdict) -> list[HostKeyScan]:
-        return [decision.server for decision in self._with(verdict)]
+        return [decision.server for decision in self._select_decisions(verdict)]
 
     def apply(self) -> None:
         """Store the keys in the cluster's known_hosts. Raises MesosctlError if the file cannot be written."""
         if self.to_store:
             store(self.cluster, [decision.server for decision in self.to_store])
 
-    def _with(self, *verdicts: KeyVerdict) -> list[KeyDecision]:
+    def _select_decisions(self, *verdicts: KeyVerdict) -> list[KeyDecision]:
         return [decision for decision in self.decisions if decision.verdict in verdicts]
 
 
@@ -102,10 +102,10 @@ def plan_trust(
     each `HOST=SHA256:…`. Raises UsageError if a value is malformed, refers to a host that was not scanned, or would
     replace a key that the inventory pins.
     """
-    fingerprints = _fingerprints_by_host(expect)
+    fingerprints = _parse_expect_option(expect)
     scans = scan(cluster, hosts)
 
-    replace = _names_to_replace(replace, scans)
+    replace = _parse_replace_option(replace, scans)
     _require_scanned("--expect", fingerprints, scans)
     for server in scans:
         if server.pinned and server.host in replace:
@@ -113,7 +113,7 @@ def plan_trust(
                 f"--replace: the key of {server.host} is pinned in the inventory", fix="correct host_keys there"
             )
 
-    unstored_hosts = {server.host for server in not_stored(cluster, scans)}
+    unstored_hosts = {server.host for server in select_unstored(cluster, scans)}
     decisions = []
     for server in scans:
         expected = fingerprints.get(server.host, set())
@@ -122,12 +122,12 @@ def plan_trust(
             verdict = KeyVerdict.UNEXPECTED
         else:
             may_replace = is_expected or server.host in replace
-            verdict = _verdict(server, may_replace=may_replace, is_stored=server.host not in unstored_hosts)
+            verdict = _choose_verdict(server, may_replace=may_replace, is_stored=server.host not in unstored_hosts)
         decisions.append(KeyDecision(server=server, verdict=verdict, is_expected=is_expected))
     return TrustPlan(cluster, decisions)
 
 
-def hosts_without_keys(cluster: DeclaredCluster, selected: Sequence[Host]) -> list[Host]:
+def find_hosts_without_keys(cluster: DeclaredCluster, selected: Sequence[Host]) -> list[Host]:
     """Return the hosts that a run on `selected` would contact, and for which the cluster has no stored key.
 
     Besides the selected hosts, a run always contacts the servers (ZooKeeper, masters and Marathon).
@@ -136,7 +136,7 @@ def hosts_without_keys(cluster: DeclaredCluster, selected: Sequence[Host]) -> li
     return [host for host in cluster.hosts if host.name in contacted and not host.host_keys]
 
 
-def _verdict(server: HostKeyScan, *, may_replace: bool, is_stored: bool) -> KeyVerdict:
+def _choose_verdict(server: HostKeyScan, *, may_replace: bool, is_stored: bool) -> KeyVerdict:
     match server.state:
         case State.UNREACHABLE:
             return KeyVerdict.UNREACHABLE
@@ -148,7 +148,7 @@ def _verdict(server: HostKeyScan, *, may_replace: bool, is_stored: bool) -> KeyV
             return KeyVerdict.KEPT if is_stored or server.pinned else KeyVerdict.COPIED
 
 
-def _names_to_replace(values: Iterable[str], scans: Sequence[HostKeyScan]) -> set[str]:
+def _parse_replace_option(values: Iterable[str], scans: Sequence[HostKeyScan]) -> set[str]:
     """Return the scanned servers that the values of --replace refer to.
 
     Each value is a comma-separated list of hosts and ranges. A range may include hosts that do not exist, but raises
@@ -157,14 +157,14 @@ def _names_to_replace(values: Iterable[str], scans: Sequence[HostKeyScan]) -> se
     scanned = {server.host for server in scans}
     names: set[str] = set()
     for word in (word.strip() for value in values for word in value.split(",")):
-        matches = {word} if word in scanned else scanned.intersection(_hosts_in_range(word))
+        matches = {word} if word in scanned else scanned.intersection(_expand_host_range(word))
         if not matches:
-            raise _not_scanned("--replace", word)
+            raise _make_not_selected_error("--replace", word)
         names |= matches
     return names
 
 
-def _hosts_in_range(word: str) -> list[str]:
+def _expand_host_range(word: str) -> list[str]:
     """Return the host names in a range, which is written as in an inventory, or as `h1-h3` like in messages."""
     if ends := re.fullmatch(r"(?P<head>.*?)(?P<first>\d+)(?P<tail>\D*)-(?P=head)(?P<last>\d+)(?P=tail)", word):
         word = f"{ends['head']}[{ends['first']}:{ends['last']}]{ends['tail']}"
@@ -174,7 +174,7 @@ def _hosts_in_range(word: str) -> list[str]:
         raise UsageError(f"--replace: {error}", fix="write a range as 10.0.0.21-40 or node01-node20") from None
 
 
-def _fingerprints_by_host(expect: Iterable[str]) -> Mapping[str, set[str]]:
+def _parse_expect_option(expect: Iterable[str]) -> Mapping[str, set[str]]:
     """Return the fingerprints that the values of --expect give for each host. Raises UsageError for a malformed one."""
     fingerprints: dict[str, set[str]] = {}
     for text in expect:
@@ -191,8 +191,8 @@ def _require_scanned(option: str, names: Iterable[str], scans: Sequence[HostKeyS
     scanned = {server.host for server in scans}
     for name in names:
         if name not in scanned:
-            raise _not_scanned(option, name)
+            raise _make_not_selected_error(option, name)
 
 
-def _not_scanned(option: str, name: str) -> UsageError:
+def _make_not_selected_error(option: str, name: str) -> UsageError:
     return UsageError(f"{option}: {name} is not one of the selected hosts", fix="use the name that `hosts list` shows")

@@ -29,20 +29,20 @@ from mesosctl.operations.preconditions import require_all_hosts_selected
 from mesosctl.resources.types import Resource
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.ssh import accounts
-from mesosctl.tasks.ssh.keys import key_of, own_resources, remaining_operators, revoked_lines
+from mesosctl.tasks.ssh.keys import build_operator_key_cleanup, build_own_resources, extract_key, list_revoked_keys
 
-ACCESS = tasks.stage("access")
+ACCESS = tasks.get_stage("access")
 NO_WAY_IN = ("authentication", "passphrase")
 """The causes of a failed login which mean that no usable key or password was available."""
 
 Resources = Callable[[Cluster, Host, Facts], Sequence[Resource]]
 
 
-def _with_all_accounts(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _install_keys_and_purge_revoked(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that install the keys for root and the login user, and delete revoked keys in all
     accounts.
     """
-    return [*own_resources(cluster, host, facts), *accounts.without_revoked(cluster, is_thorough=True)]
+    return [*build_own_resources(cluster, host, facts), *accounts.build_revoked_key_removal(cluster, is_thorough=True)]
 
 
 def _without_colleagues(resources: Resources) -> Resources:
@@ -51,31 +51,34 @@ def _without_colleagues(resources: Resources) -> Resources:
     A run normally copies their keys from the servers to the other hosts. A run that takes access away must not do that.
     """
 
-    def narrowed(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
-        return resources(_alone(cluster), host, facts)
+    def compute_resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
+        return resources(_drop_colleague_keys(cluster), host, facts)
 
-    return narrowed
+    return compute_resources
 
 
 @once_per_cluster
-def _alone(cluster: Cluster) -> Cluster:
+def _drop_colleague_keys(cluster: Cluster) -> Cluster:
     return replace(cluster, keys=replace(cluster.keys, colleagues=()))
 
 
-def _only_removals(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _purge_revoked_only(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that delete revoked keys in all accounts, without installing any key."""
-    return [*remaining_operators(cluster, host, facts), *accounts.without_revoked(cluster, is_thorough=True)]
+    return [
+        *build_operator_key_cleanup(cluster, host, facts),
+        *accounts.build_revoked_key_removal(cluster, is_thorough=True),
+    ]
 
 
-PUSH_STEPS = [Step(ACCESS, _with_all_accounts)]
-REPLACEMENT_STEPS = [Step(ACCESS, _without_colleagues(_with_all_accounts))]
-TRIAL_STEPS = [Step(ACCESS, _without_colleagues(own_resources))]
+PUSH_STEPS = [Step(ACCESS, _install_keys_and_purge_revoked)]
+REPLACEMENT_STEPS = [Step(ACCESS, _without_colleagues(_install_keys_and_purge_revoked))]
+TRIAL_STEPS = [Step(ACCESS, _without_colleagues(build_own_resources))]
 """The steps that install staged keys for a test login.
 
 They touch only root and the login user. An unwritable file in another account would otherwise stop the rotation, and
 keep the old keys in use.
 """
-REMOVAL_STEPS = [Step(ACCESS, _only_removals)]
+REMOVAL_STEPS = [Step(ACCESS, _purge_revoked_only)]
 
 
 class PushKeys(Operation[Plan, Outcome]):
@@ -90,15 +93,17 @@ class PushKeys(Operation[Plan, Outcome]):
         keys = context.cluster.keys
         if _replaces_key(context):
             keys = replace(keys, operator_public=key_files.TO_BE_MADE.operator_public)
-        return _preview(context, keys if keys.operator_public else key_files.TO_BE_MADE, PUSH_STEPS)
+        return _plan_key_change(context, keys if keys.operator_public else key_files.TO_BE_MADE, PUSH_STEPS)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         if not _replaces_key(context):
-            return Outcome(report=_install(context, key_files.ensure(context.cluster), PUSH_STEPS, release_locks=True))
+            return Outcome(
+                report=_install(context, key_files.ensure_keys(context.cluster), PUSH_STEPS, release_locks=True)
+            )
 
-        report = _install_and_try(context, key_files.stage_own(context.cluster))
+        report = _install_and_try(context, key_files.stage_operator_key(context.cluster))
         if not report.failed:
-            key_files.adopt_own(context.cluster)
+            key_files.adopt_operator_key(context.cluster)
         return Outcome(report=report)
 
 
@@ -134,17 +139,19 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
             )
         old = context.cluster.keys
         replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
-        return _preview(context, replace(key_files.TO_BE_MADE, replaced=replaced), REPLACEMENT_STEPS)
+        return _plan_key_change(context, replace(key_files.TO_BE_MADE, replaced=replaced), REPLACEMENT_STEPS)
 
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
         return Impact(is_watched=False)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> RotatedKeys:
         cluster = context.cluster
-        report = _install_and_try(context, key_files.stage(cluster))
+        report = _install_and_try(context, key_files.stage_rotation(cluster))
         if report.failed:
             return RotatedKeys(report=report, adopted=False)
-        return RotatedKeys(report=_revoke(context, key_files.adopt(cluster), REPLACEMENT_STEPS), adopted=True)
+        return RotatedKeys(
+            report=_revoke_and_confirm(context, key_files.adopt_staged_keys(cluster), REPLACEMENT_STEPS), adopted=True
+        )
 
 
 @dataclass
@@ -156,23 +163,25 @@ class RevokeOperator(Operation[Plan, Outcome]):
     action = "keys revoke"
 
     def plan(self, context: ClusterReader) -> Plan:
-        line = key_files.public_key(self.key)
+        line = key_files.read_public_key(self.key)
         if key_files.is_node_key(context.cluster, context.facts, line):
             raise UsageError("that is the nodes' key, which the masters need", fix="replace it: mesosctl keys rotate")
         keys = key_files.revoke_operator(context.cluster, self.key, store=False)
 
-        _show_places(context, keys, key_of(line))
+        _report_key_locations(context, keys, extract_key(line))
         _warn_of_other_access(context)
-        return _preview(context, keys, REMOVAL_STEPS)
+        return _plan_key_change(context, keys, REMOVAL_STEPS)
 
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
         return Impact(is_watched=False)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
-        return Outcome(report=_revoke(context, key_files.revoke_operator(context.cluster, self.key), REMOVAL_STEPS))
+        return Outcome(
+            report=_revoke_and_confirm(context, key_files.revoke_operator(context.cluster, self.key), REMOVAL_STEPS)
+        )
 
 
-def _show_places(context: ClusterReader, keys: Keys, key: str) -> None:
+def _report_key_locations(context: ClusterReader, keys: Keys, key: str) -> None:
     """Search the hosts for `key`, and print a note for each file that contains it.
 
     If no host has the key and it was not revoked before, print a warning, because the user may have given the wrong
@@ -188,7 +197,7 @@ def _show_places(context: ClusterReader, keys: Keys, key: str) -> None:
     for where, hosts in hosts_by_place.items():
         context.events.warn(f"note: the key is in {where}: {host_list(dict.fromkeys(hosts), 60)}")
 
-    was_revoked = key in map(key_of, revoked_lines(context.cluster).splitlines())
+    was_revoked = key in map(extract_key, list_revoked_keys(context.cluster).splitlines())
     if not hosts_by_place and not was_revoked:
         context.events.warn("warning: none of the hosts that answered has this key; `mesosctl keys show` lists theirs")
 
@@ -214,27 +223,27 @@ class RevokeKeys(Operation[Plan, Outcome]):
     action = "keys revoke"
 
     def plan(self, context: ClusterReader) -> Plan:
-        if hosts := locked_out(context):
+        if hosts := find_locked_out_hosts(context):
             raise RefusedError(
                 f"without the cluster's key, no one could log in to {host_list(sorted(hosts), 60)}; nothing was "
                 "changed",
                 fix="install another key there, set ssh.key or ssh.password in the inventory, or type a password (-k)",
             )
         question = f"Remove the keys of {context.cluster.name} from {plural(len(context.limit.hosts), 'host')}?"
-        plan = _preview(context, key_files.revoked(context.cluster), REPLACEMENT_STEPS)
+        plan = _plan_key_change(context, key_files.mark_all_replaced(context.cluster), REPLACEMENT_STEPS)
         return replace(plan, question=question)
 
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
         return Impact(is_watched=False)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
-        report = _revoke(context, key_files.revoked(context.cluster), REPLACEMENT_STEPS)
+        report = _revoke_and_confirm(context, key_files.mark_all_replaced(context.cluster), REPLACEMENT_STEPS)
         if not report.failed and context.is_whole:
-            key_files.remove(context.cluster)
+            key_files.remove_keys(context.cluster)
         return Outcome(report=report)
 
 
-def locked_out(context: ClusterReader) -> frozenset[str]:
+def find_locked_out_hosts(context: ClusterReader) -> frozenset[str]:
     """Return the selected hosts that this machine could not log in to without the operator's key, by trying it."""
     if not ClusterState(context.cluster.state_dir).operator_key.exists():
         return frozenset()
@@ -244,7 +253,7 @@ def locked_out(context: ClusterReader) -> frozenset[str]:
     return frozenset(name for name, failure in failures.items() if failure.cause in NO_WAY_IN)
 
 
-def _preview(context: ClusterReader, keys: Keys, steps: Sequence[Step]) -> Plan:
+def _plan_key_change(context: ClusterReader, keys: Keys, steps: Sequence[Step]) -> Plan:
     """Return the plan, with diffs, of applying `steps` with these keys.
 
     The plan always counts as a change, because this machine's key files may have to change even if no host does.
@@ -267,10 +276,10 @@ def _install_and_try(context: ClusterWriter, keys: Keys) -> Report:
     return report
 
 
-def _revoke(context: ClusterWriter, keys: Keys, steps: Sequence[Step]) -> Report:
+def _revoke_and_confirm(context: ClusterWriter, keys: Keys, steps: Sequence[Step]) -> Report:
     """Apply the steps, and then mark each host that still accepts a revoked key as failed in the report."""
     report = _install(context, keys, steps, release_locks=True)
-    revocation.confirm(context, keys, report)
+    revocation.confirm_revocation(context, keys, report)
     return report
 
 

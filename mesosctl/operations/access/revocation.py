@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from mesosctl.inspection.ssh_keys import KeyPlace, KeySearch, search
+from mesosctl.inspection.ssh_keys import KeyPlace, KeySearch, search_accounts
 from mesosctl.model import Keys
 from mesosctl.model.report import HostFailure, HostReport, Report
 from mesosctl.operations.context import ClusterReader
-from mesosctl.support.text import host_list, some
+from mesosctl.support.text import host_list, list_some
 from mesosctl.tasks.record import members
-from mesosctl.tasks.ssh.keys import key_of, revoked_lines
+from mesosctl.tasks.ssh.keys import extract_key, list_revoked_keys
 
 KEY_ACCEPTED = "key-accepted"
 KEY_UNCHECKED = "key-unchecked"
@@ -24,10 +24,10 @@ KEY_UNCHECKED = "key-unchecked"
 def search_hosts(context: ClusterReader, keys: Keys) -> KeySearch:
     """Search the selected hosts for the keys that count as revoked once the cluster's keys are `keys`."""
     with context.open_run() as run:
-        return search(run, _revoked(context, keys))
+        return search_accounts(run, _format_revoked_keys(context, keys))
 
 
-def confirm(context: ClusterReader, keys: Keys, report: Report) -> None:
+def confirm_revocation(context: ClusterReader, keys: Keys, report: Report) -> None:
     """Search the hosts for revoked keys, and add a failure to `report` for each host that may still accept one.
 
     That includes hosts on which not all accounts could be searched, and members of the cluster that the inventory
@@ -38,7 +38,7 @@ def confirm(context: ClusterReader, keys: Keys, report: Report) -> None:
 
     updated_hosts = [host for host in context.limit.hosts if host.name not in report.failures]
     key_search = search_hosts(context.with_keys(keys).on(*updated_hosts), keys)
-    revoked = {key_of(line) for line in _revoked(context, keys).splitlines()}
+    revoked = {extract_key(line) for line in _format_revoked_keys(context, keys).splitlines()}
     accepted: dict[str, list[KeyPlace]] = {}
     for place in key_search.places:
         if place.is_accepted and place.key in revoked:
@@ -46,22 +46,22 @@ def confirm(context: ClusterReader, keys: Keys, report: Report) -> None:
 
     for name in (host.name for host in updated_hosts):
         if name in accepted:
-            report.hosts[name].failure = _still_accepted(accepted[name])
+            report.hosts[name].failure = _make_still_accepted_failure(accepted[name])
         elif name in key_search.unsearched:
-            report.hosts[name].failure = _unsearched(key_search.unsearched[name])
+            report.hosts[name].failure = _make_unsearched_failure(key_search.unsearched[name])
         else:
             report.hosts[name].failure = key_search.failures.get(name)
 
     for name, command in key_search.commands.items():
         report.hosts[name].notes.append(f"sshd also gets keys from {command}; check that it has no revoked one")
-    _add_other_hosts(context, report)
+    _report_skipped_hosts(context, report)
 
 
-def _revoked(context: ClusterReader, keys: Keys) -> str:
-    return revoked_lines(replace(context.cluster, keys=keys))
+def _format_revoked_keys(context: ClusterReader, keys: Keys) -> str:
+    return list_revoked_keys(replace(context.cluster, keys=keys))
 
 
-def _still_accepted(places: Sequence[KeyPlace]) -> HostFailure:
+def _make_still_accepted_failure(places: Sequence[KeyPlace]) -> HostFailure:
     where = dict.fromkeys(f"{place.file}, for {place.account}" for place in places)
     return HostFailure(
         cause=KEY_ACCEPTED,
@@ -70,15 +70,15 @@ def _still_accepted(places: Sequence[KeyPlace]) -> HostFailure:
     )
 
 
-def _unsearched(accounts: Sequence[str]) -> HostFailure:
+def _make_unsearched_failure(accounts: Sequence[str]) -> HostFailure:
     return HostFailure(
         cause=KEY_UNCHECKED,
-        message=f"the authorized keys of {some(accounts, 'accounts')} could not be read",
+        message=f"the authorized keys of {list_some(accounts, 'accounts')} could not be read",
         fix="check that their home directories are available, and run this again",
     )
 
 
-def _add_other_hosts(context: ClusterReader, report: Report) -> None:
+def _report_skipped_hosts(context: ClusterReader, report: Report) -> None:
     """Report the hosts that the run did not contact, where the revoked keys therefore still work.
 
     Hosts outside --limit get only a warning, because the operator chose to skip them. Members of the cluster that are

@@ -98,7 +98,7 @@ class Secure(Operation[SecurePlan, Rotated]):
             return SecurePlan(**plan.fields())
 
         if self.change is SecureChange.ROTATE:
-            refuse(authority.rotation_without_key(cluster))
+            refuse(authority.check_rotation_can_continue(cluster))
             return SecurePlan(question="Rotate them?", changes=[PlannedRun(context.accepting(FRAMEWORKS), steps)])
 
         is_running = any(facts.mesos.master and facts.mesos.master.started for facts in context.facts.values())
@@ -134,16 +134,16 @@ class Secure(Operation[SecurePlan, Rotated]):
         if self.change is SecureChange.BOOTSTRAP:
             return Rotated(report=context.apply_steps(plan.steps, release_locks=True))
         if self.change is SecureChange.ROTATE:
-            return rotate(context, pause=self._pause)
+            return rotate_secrets(context, pause=self._pause)
 
         if plan.is_running:
-            context = _declare(context, MOVING)
+            context = _set_secure_and_bootstrap(context, MOVING)
             _require_credentials(context)
-        _declare(context, True)
+        _set_secure_and_bootstrap(context, True)
         return Rotated()
 
 
-def not_rotated(cluster: Cluster) -> list[str]:
+def list_unrotated_passwords(cluster: Cluster) -> list[str]:
     """Return the passwords that a rotation does not replace, each described by its key in the inventory."""
     authentication, cluster_vault = cluster.mesos.authentication, cluster.vault
     if not (authentication and cluster_vault):
@@ -168,7 +168,7 @@ def uses_old_authority(stored: Vault | None) -> bool:
     return stored is not None and (not stored.rotating or stored.generations[0] is not stored.newest)
 
 
-def rotate(context: ClusterWriter, *, pause: bool) -> Rotated:
+def rotate_secrets(context: ClusterWriter, *, pause: bool) -> Rotated:
     """Replace the cluster's CA and passwords, or continue a rotation that was interrupted.
 
     The steps are: accept the new secrets, use them, and drop the old ones. Each is stored in the vault, and then
@@ -176,27 +176,27 @@ def rotate(context: ClusterWriter, *, pause: bool) -> Rotated:
     """
     stored = vault.read(ClusterState(context.cluster.state_dir))
     if not (stored and stored.rotating):
-        stored = vault.advance(context.cluster)
+        stored = vault.advance_rotation(context.cluster)
         context.record_change("certificate authority and passwords")
 
     while True:
         context = context.with_inventory(edit.read(context.cluster.path))
         _bootstrap(context)
-        _give_data(context.cluster)
+        _update_zookeeper_acls(context.cluster)
         if len(stored.generations) == 1:
             break
         if pause and uses_old_authority(stored):
             return Rotated(is_paused=True)
-        stored = vault.advance(context.cluster)
+        stored = vault.advance_rotation(context.cluster)
 
-    vault.finish(context.cluster)
+    vault.finish_rotation(context.cluster)
     # Update the record that the servers keep about the cluster, without showing progress.
     silent_context = replace(context, events=Events()).with_inventory(edit.read(context.cluster.path))
     raise_if_failed(silent_context.apply_steps([record.STEP]), AGAIN)
     return Rotated()
 
 
-def _declare(context: ClusterWriter, secure: bool | str) -> ClusterWriter:
+def _set_secure_and_bootstrap(context: ClusterWriter, secure: bool | str) -> ClusterWriter:
     """Write this value of `secure` into the inventory, apply it to all hosts, and return the updated context."""
     context = context.write_inventory(edit.with_secure(context.cluster.path, secure))
     _bootstrap(context)
@@ -207,17 +207,17 @@ def _bootstrap(context: ClusterWriter) -> None:
     raise_if_failed(context.apply_steps(workflow.steps_for(context.limit)), AGAIN)
 
 
-def _give_data(cluster: Cluster) -> None:
+def _update_zookeeper_acls(cluster: Cluster) -> None:
     """Set the ZooKeeper ACLs of Mesos' and Marathon's data to exactly the passwords of the current rotation step."""
     if has_made_login(cluster):
-        with znodes.connected(cluster) as zookeeper:
-            zookeeper.give((cluster.mesos.zk_path, cluster.marathon.zk_path), zookeeper_logins(cluster))
+        with znodes.open_zookeeper(cluster) as zookeeper:
+            zookeeper.transfer_ownership((cluster.mesos.zk_path, cluster.marathon.zk_path), zookeeper_logins(cluster))
 
 
 def _require_credentials(context: ClusterReader) -> None:
     """Raise MesosctlError if a framework has no credential, and so could not reconnect once the masters require one."""
     with context.apis() as apis:
-        names = apis.master().strangers()
+        names = apis.master().list_unauthenticated_frameworks()
     if names:
         raise MesosctlError(
             f"these frameworks have no credential, and could not reconnect: {', '.join(names)}",

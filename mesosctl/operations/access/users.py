@@ -24,7 +24,7 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.resources.types import Resource
 from mesosctl.security import users, vault
 from mesosctl.shared.logins import hash_password
-from mesosctl.shared.marathon_model import absolute, well_formed
+from mesosctl.shared.marathon_model import is_well_formed, make_absolute
 from mesosctl.support.text import host_list
 from mesosctl.tasks import Stage
 from mesosctl.tasks.mesos import logins
@@ -34,13 +34,13 @@ SHORTEST_PASSWORD = 12
 _DOCS = "docs/users.md"
 
 
-def _resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _make_login_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a host's logins files, or nothing if it is not installed yet. It then gets them from `bootstrap`."""
     installed = facts.mesos.master or facts.mesos.agent or facts.mesos.marathon
     return logins.resources(cluster, host, facts) if installed else []
 
 
-STEP = Step(Stage("logins", "Logins", ()), _resources)
+STEP = Step(Stage("logins", "Logins", ()), _make_login_resources)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,7 +56,7 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
     name: str
 
     @abstractmethod
-    def _revise(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
+    def _plan_revision(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
         """Return the plan with the user's new record. `previous` is the current record, if there is one."""
         ...
 
@@ -73,7 +73,7 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
         _require_logins(context)
 
         previous = next((user for user in context.cluster.users if user.name == self.name), None)
-        return replace(self._revise(context.cluster, previous), changes=[PlannedRun(context, [STEP])])
+        return replace(self._plan_revision(context.cluster, previous), changes=[PlannedRun(context, [STEP])])
 
     def apply(self, plan: UserPlan, context: ClusterWriter) -> Outcome:
         """Write the changed list of users to the hosts, and then store it on this machine."""
@@ -82,7 +82,7 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
         report = context.with_cluster(cluster).apply_steps([STEP], release_locks=True)
         # After an interruption, the next run learns from the servers whether the change was made.
         if not report.interrupted:
-            users.keep(cluster)
+            users.store_users(cluster)
         return Outcome(report=report)
 
 
@@ -107,15 +107,15 @@ class AddUser(_ChangeUser):
             raise UsageError("the level deploy needs a group", fix="add --group /NAME, or --group / for all apps")
         if self.level != "deploy" and self.groups:
             raise UsageError(f"the level {self.level} covers all groups", fix="leave out --group")
-        if invalid := [group for group in self.groups if not group or ".." in group or not well_formed(group)]:
+        if invalid := [group for group in self.groups if not group or ".." in group or not is_well_formed(group)]:
             raise UsageError(f"{invalid[0]!r} is not a valid group", fix="write it like /shop or /teams/search")
         if self.chosen is not None and (len(self.chosen) < SHORTEST_PASSWORD or not self.chosen.isprintable()):
             what = f"the password must be one line of at least {SHORTEST_PASSWORD} characters"
             raise UsageError(what, fix="leave out --password-stdin to have one generated")
 
-        self.password = self.chosen or vault.password()
+        self.password = self.chosen or vault.generate_password()
 
-    def _revise(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
+    def _plan_revision(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
         """Return the plan with the new record and its password hash.
 
         Raises RefusedError if the name is reserved, if the user exists and may not be replaced, or if agents run all
@@ -129,17 +129,17 @@ class AddUser(_ChangeUser):
             fix = "add --replace to give it a new password and these rights"
             raise RefusedError(f"user {self.name} already exists", fix=fix)
 
-        if self.level == "deploy" and (agents := list(_agents_without_users(cluster))):
+        if self.level == "deploy" and (agents := list(_find_root_only_agents(cluster))):
             what = f"every task runs as root on {host_list(agents, 60)}, so the level deploy cannot be enforced"
             raise RefusedError(what, fix="remove switch_user from mesos.agent.flags")
 
         user = UserRecord(
             name=self.name,
             level=self.level,
-            groups=tuple(sorted(set(map(absolute, self.groups)))),
+            groups=tuple(sorted(set(map(make_absolute, self.groups)))),
             hash=hash_password(self.password, os.urandom(16), generated=self.chosen is None),
             revision=previous.revision + 1 if previous else 1,
-            changed=_now(),
+            changed=_format_current_time(),
         )
         return UserPlan(user=user, previous=previous, question=f"Replace {self.name}?" if exists else "")
 
@@ -151,10 +151,10 @@ class RemoveUser(_ChangeUser):
     action = "user remove"
     name: str
 
-    def _revise(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
+    def _plan_revision(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
         if previous is None:
             raise UsageError(f"{cluster.name} has no user {self.name}", fix="mesosctl user list")
-        user = replace(previous, hash="", revision=previous.revision + 1, changed=_now())
+        user = replace(previous, hash="", revision=previous.revision + 1, changed=_format_current_time())
         return UserPlan(user=user, previous=previous, question=f"Remove {self.name}?")
 
 
@@ -188,11 +188,11 @@ def _require_logins(context: ClusterReader) -> None:
         raise RefusedError(f"the version on {host_list(outdated, 60)} has no users", fix="run: mesosctl upgrade")
 
 
-def _agents_without_users(cluster: Cluster) -> Iterable[str]:
+def _find_root_only_agents(cluster: Cluster) -> Iterable[str]:
     """Return the agents that run every task as root, because their flag `switch_user` is off."""
     agents = cluster.with_role(Role.AGENT)
     return (host.name for host in agents if agent_flags(cluster, host).get("switch_user", "true") in ("false", "0"))
 
 
-def _now() -> str:
+def _format_current_time() -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())

@@ -17,11 +17,11 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.context import ClusterReader
-from mesosctl.problems import Problem, merged
+from mesosctl.problems import Problem, merge_problems
 from mesosctl.tasks.mesos import agent_identity, offered
 from mesosctl.tasks.mesos.agent_identity import DETECTED, Changes, Fate, Reconfiguration
 from mesosctl.tasks.mesos.flags import agent_flags
-from mesosctl.tasks.safety_checks.agents import IDENTITY, not_drained
+from mesosctl.tasks.safety_checks.agents import IDENTITY, refuse_undrained_agent
 
 if TYPE_CHECKING:
     from mesosctl.clients.master import Agent
@@ -43,10 +43,12 @@ class ChangedAgent(NamedTuple):
         return self.reconfiguration.fate in (Fate.DRAINED, Fate.RENEWED)
 
 
-def refusals(context: ClusterReader) -> list[Problem]:
+def find_agent_refusals(context: ClusterReader) -> list[Problem]:
     """Return the refusals for all selected agents whose configuration changes, or none if no master answers."""
     surveyed = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in context.facts)
-    changed = [change for host in surveyed if (change := change_of(context.cluster, host, context.facts[host.name]))]
+    changed = [
+        change for host in surveyed if (change := find_agent_change(context.cluster, host, context.facts[host.name]))
+    ]
     if not changed:
         return []
 
@@ -55,22 +57,24 @@ def refusals(context: ClusterReader) -> list[Problem]:
             agents = apis.master().agents()
     except MesosctlError:
         return []
-    return merged(problem for change in changed for problem in objections(context.cluster, change, agents))
+    return merge_problems(
+        problem for change in changed for problem in find_change_problems(context.cluster, change, agents)
+    )
 
 
-def refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
+def find_refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
     """Yield a refusal for each agent whose resources, attributes or name would change.
 
     This is for a run that reconfigures agents without upgrading them. The release that they keep may not start with
     such a change.
     """
     for host in context.limit.hosts:
-        if (facts := context.facts.get(host.name)) and differences(context.cluster, host, facts).all:
+        if (facts := context.facts.get(host.name)) and compare_agent_flags(context.cluster, host, facts).all:
             text = "the agent has another release, which may not start with new resources, attributes or names"
             yield Problem(IDENTITY, (host.name,), text, "leave the stages out of --limit, so that it is upgraded too")
 
 
-def differences(cluster: Cluster, host: Host, facts: Facts) -> Changes:
+def compare_agent_flags(cluster: Cluster, host: Host, facts: Facts) -> Changes:
     """Return how the inventory would change the resources, attributes and name of an agent that has run before.
 
     The result is empty if the agent has rejected its current flags, because changing those back is always safe.
@@ -80,10 +84,10 @@ def differences(cluster: Cluster, host: Host, facts: Facts) -> Changes:
         return Changes()
     if agent.rejected:
         return Changes()
-    return agent_identity.compare(agent.flags, agent_flags(cluster, host, facts))
+    return agent_identity.compare_flags(agent.flags, agent_flags(cluster, host, facts))
 
 
-def change_of(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None:
+def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None:
     """Return how a started agent would change, or None if the change is not one to ask the master about.
 
     The master must be asked if the amount of a resource changes, or if the agent must be drained.
@@ -93,7 +97,7 @@ def change_of(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None
 
     flags = agent_flags(cluster, host, facts)
     old_amounts, new_amounts = (
-        offered.amounts(flag_values.get("resources", "")) for flag_values in (facts.mesos.agent.flags, flags)
+        offered.parse_amounts(flag_values.get("resources", "")) for flag_values in (facts.mesos.agent.flags, flags)
     )
     declared = {name.partition("(")[0] for name in new_amounts}
     detected = {name for name in DETECTED if name not in declared}
@@ -106,29 +110,29 @@ def change_of(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None
         if name not in old_amounts or old_amounts[name] != new_amounts.get(name):
             amounts[name] = new_amounts.get(name, "")
 
-    change = ChangedAgent(host, agent_identity.reconfiguration(cluster, host, facts, flags), amounts)
+    change = ChangedAgent(host, agent_identity.plan_reconfiguration(cluster, host, facts, flags), amounts)
     return change if amounts or change.must_be_drained else None
 
 
-def objections(cluster: Cluster, change: ChangedAgent, agents: Sequence[Agent]) -> Iterator[Problem]:
+def find_change_problems(cluster: Cluster, change: ChangedAgent, agents: Sequence[Agent]) -> Iterator[Problem]:
     """Yield a problem if the agent should be drained but is not, and one for each resource that would become too small.
 
     `agents` is the master's list of agents. An agent that is not on it has no problems.
     """
     # Imported here, because most runs call no API.
-    from mesosctl.clients.master import agent_of
+    from mesosctl.clients.master import find_agent_of_host
 
     agents_with_former_name = (agent for agent in agents if agent.hostname == change.reconfiguration.former_name)
-    if (agent := agent_of(change.host, agents) or next(agents_with_former_name, None)) is None:
+    if (agent := find_agent_of_host(change.host, agents) or next(agents_with_former_name, None)) is None:
         return
 
     # Even an idle agent could get a task at any moment, unless it is deactivated.
     if change.must_be_drained and agent.connected and not agent.deactivated:
-        yield not_drained(cluster, change.host, change.reconfiguration)
+        yield refuse_undrained_agent(cluster, change.host, change.reconfiguration)
 
-    held = [offered.named_amount(resource) for resource in agent.held]
+    held = [offered.parse_resource_json(resource) for resource in agent.held]
     for name, amount in change.amounts.items():
-        if needed := agent_identity.excess([value for held_name, value in held if held_name == name], amount):
+        if needed := agent_identity.describe_excess([value for held_name, value in held if held_name == name], amount):
             text = f"{name} would be reduced to {amount or 'nothing'}, but tasks and reservations there hold {needed}"
             fix = (
                 "keep at least that, or free it first: `mesosctl drain HOST` moves the tasks, and "

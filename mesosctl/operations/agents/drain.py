@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from mesosctl.clients.master import is_of
+from mesosctl.clients.master import is_agent_of_host
 from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.apps import drain_plan
@@ -40,7 +40,7 @@ class DrainAgent(Operation[DrainPlan, Outcome]):
         return [self.host]
 
     def plan(self, context: ClusterReader) -> DrainPlan:
-        with draining(context, self.host) as drain:
+        with open_drain(context, self.host) as drain:
             moves = drain.plan()
         pending = moves.agent.state != "DRAINED" or bool(moves.moves)
         return DrainPlan(pending=pending, question=f"Drain {self.host.name}?", moves=moves)
@@ -64,18 +64,18 @@ class UndrainAgent(Operation[Plan, Outcome]):
         return [self.host]
 
     def plan(self, context: ClusterReader) -> Plan:
-        with draining(context, self.host) as drain, context.apis() as apis:
+        with open_drain(context, self.host) as drain, context.apis() as apis:
             is_drained = drain.is_unfinished or apis.master().agent(self.host).deactivated
         return Plan(pending=is_drained)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
-        with draining(context, self.host) as drain:
+        with open_drain(context, self.host) as drain:
             drain.undo()
         context.record_change("agent reactivated", self.host.name)
         return Outcome()
 
 
-def agent_named(cluster: Cluster, name: str) -> Host:
+def find_agent(cluster: Cluster, name: str) -> Host:
     """Return the inventory's host with this name. Raises UsageError if there is none, or if it is not an agent."""
     if not cluster.has_host(name) or not cluster.host(name).has(Role.AGENT):
         agents = ", ".join(host.name for host in cluster.with_role(Role.AGENT))
@@ -83,15 +83,20 @@ def agent_named(cluster: Cluster, name: str) -> Host:
     return cluster.host(name)
 
 
-def drained_hosts(context: ClusterReader) -> dict[str, str]:
+def find_drained_hosts(context: ClusterReader) -> dict[str, str]:
     """Return the deactivated agents, as a mapping from the hostname that the master knows to the inventory's name."""
     with context.apis() as apis:
         drained = [agent for agent in apis.master().agents() if agent.deactivated]
-    return {agent.hostname: host.name for agent in drained for host in context.cluster.hosts if is_of(agent, host)}
+    return {
+        agent.hostname: host.name
+        for agent in drained
+        for host in context.cluster.hosts
+        if is_agent_of_host(agent, host)
+    }
 
 
 @contextmanager
-def draining(
+def open_drain(
     context: ClusterReader, host: Host, timeout: float = TIMEOUT, *, waits_for_room: bool = True
 ) -> Iterator[Drain]:
     """Connect to the master and to Marathon, and provide a `Drain` for this host."""
@@ -105,10 +110,10 @@ def move_tasks(
 ) -> None:
     """Carry out the moves that the operator has confirmed, and report and record each change."""
 
-    def tell(change: str) -> None:
+    def report_change(change: str) -> None:
         context.record_change(change, host.name)
         context.events.say(change)
 
-    with draining(context, host, timeout, waits_for_room=waits_for_room) as drain:
-        drain.run(confirmed, tell)
+    with open_drain(context, host, timeout, waits_for_room=waits_for_room) as drain:
+        drain.run(confirmed, report_change)
     context.record_change("agent drained", host.name)

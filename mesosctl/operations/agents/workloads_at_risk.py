@@ -19,7 +19,7 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.tasks.mesos.service import AGENT, work_dir
 
 
-def at_stake(context: ClusterReader) -> list[Holdings]:
+def list_workloads_at_risk(context: ClusterReader) -> list[Holdings]:
     """Return the tasks and volumes of each selected host that could be reached.
 
     Running agents are asked through their API. If an agent is stopped or does not answer, the result comes from the
@@ -38,22 +38,22 @@ def at_stake(context: ClusterReader) -> list[Holdings]:
     for name, host_facts in facts.items():
         report = reports.get(name)
         if report is None or report.error:
-            report = _on_disk(name, host_facts, report.error if report else None)
+            report = _read_holdings_from_facts(name, host_facts, report.error if report else None)
         # An agent without a trash does not know about the data that volume imports have set aside on its disk.
         elif not cluster.can(Capability.TRASH):
-            report = replace(report, trash=_on_disk(name, host_facts, None).trash)
+            report = replace(report, trash=_read_holdings_from_facts(name, host_facts, None).trash)
         directories = work_dir(host_facts.mesos.agent) or (cluster.agent(cluster.host(name)).work_dir,)
         holdings.append(replace(report, work_dir=directories[0]))
     return holdings
 
 
-def _on_disk(host: str, facts: Facts, error: MesosctlError | None) -> Holdings:
+def _read_holdings_from_facts(host: str, facts: Facts, error: MesosctlError | None) -> Holdings:
     """Return a host's tasks and volumes as far as the paths in its work directory reveal them.
 
     `error` says why the agent could not be asked, if it was tried.
     """
 
-    def volume(path: str, *, trashed: bool) -> StoredVolume:
+    def make_volume(path: str, *, trashed: bool) -> StoredVolume:
         name = PurePosixPath(path).name
         unknown = StoredVolume(host=host, app="", id="", path=path, container_path="", role="", megabytes=0.0)
         if trashed:
@@ -65,7 +65,7 @@ def _on_disk(host: str, facts: Facts, error: MesosctlError | None) -> Holdings:
         tasks=tuple(
             Task(host=host, app=app_of_task(id), id=id, framework="", framework_id="") for id in facts.mesos.tasks
         ),
-        volumes=tuple(volume(path, trashed=False) for path in facts.mesos.volume_paths),
-        trash=tuple(volume(path, trashed=True) for path in facts.mesos.trash_paths),
+        volumes=tuple(make_volume(path, trashed=False) for path in facts.mesos.volume_paths),
+        trash=tuple(make_volume(path, trashed=True) for path in facts.mesos.trash_paths),
         error=error,
     )

@@ -19,10 +19,10 @@ from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import LOCKED_FIX, Exists, InvalidDefinition, Locked
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import ExitCode, MesosctlError
-from mesosctl.inspection.apps.access import services_before_verdicts
+from mesosctl.inspection.apps.access import detect_cluster_services
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.deployments import in_progress
-from mesosctl.inspection.apps.secrets import unavailable
+from mesosctl.inspection.apps.deployments import list_in_progress
+from mesosctl.inspection.apps.secrets import find_unusable_secrets
 from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model import ModelError, Pod, RunSpec, Setup, Violation, parse_app, parse_pod
@@ -34,18 +34,18 @@ _LOST = (Code.UNKNOWN_FIELD, Code.DROPPED_FIELD)
 """The codes of findings about fields that Marathon ignores or drops."""
 
 
-def ask(connection: ClusterConnection, change: Change) -> Verdict:
+def fetch_verdict(connection: ClusterConnection, change: Change) -> Verdict:
     """Return Marathon's verdict on a change, or one from local checks if this Marathon has no dry run."""
-    return connection.marathon.verdict(change) or _without_the_server(connection, change)
+    return connection.marathon.verdict(change) or _compute_verdict_locally(connection, change)
 
 
-def change_of(definitions: Sequence[Spec], *, force: bool, partial: bool = False) -> Change:
+def make_change(definitions: Sequence[Spec], *, force: bool, partial: bool = False) -> Change:
     """Return the change that creates or replaces these apps and pods."""
     apps = tuple(spec for spec in definitions if not specs.is_pod(spec))
     return Change(apps=apps, pods=tuple(filter(specs.is_pod, definitions)), partial=partial, force=force)
 
 
-def refusal(
+def make_refusal_error(
     verdict: Verdict, accepted: Collection[str] = (), sources: Mapping[str, str] | None = None, *, command: str
 ) -> MesosctlError | None:
     """Return the error with which this verdict ends a command, or None if the command may go on.
@@ -53,21 +53,21 @@ def refusal(
     `accepted` has the codes of the mistakes that the user accepts. `sources` maps each id to the file that defines it.
     `command` is the command for which the message suggests `--accept`.
     """
-    mistakes = verdict.unaccepted(tuple(accepted))
+    mistakes = verdict.list_unaccepted_mistakes(tuple(accepted))
     has_misspelt_field = any(mistake.code == Code.UNKNOWN_FIELD for mistake in mistakes)
     # An unknown field is often the reason for a refusal, so it is reported instead.
     if verdict.refusals and not has_misspelt_field:
-        return _refused(verdict.refusals, sources or {})
+        return _choose_refusal_error(verdict.refusals, sources or {})
 
     if not mistakes:
         return None
-    error = SafetyRefusal([_acceptable(mistake, sources or {}) for mistake in mistakes], command)
+    error = SafetyRefusal([_to_acceptable_problem(mistake, sources or {}) for mistake in mistakes], command)
     if has_misspelt_field:
         error.exit_code = ExitCode.USAGE
     return error
 
 
-def known_unserved(verdict: Verdict) -> frozenset[str]:
+def list_known_unserved(verdict: Verdict) -> frozenset[str]:
     """Return the apps whose labels ask for something that will not be served, which the user has accepted now or
     earlier.
     """
@@ -75,7 +75,7 @@ def known_unserved(verdict: Verdict) -> frozenset[str]:
     return frozenset(finding.id for finding in findings if finding.code in (Code.NOT_SERVED, Code.UNKNOWN_LABEL))
 
 
-def lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Finding, ...]:
+def list_lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Finding, ...]:
     """Return the warnings about fields that Marathon ignores or drops in an unchanged definition.
 
     They do not stop the command, but the app does not do what its file says. Accepted codes are left out.
@@ -83,7 +83,7 @@ def lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Finding, .
     return tuple(finding for finding in verdict.warnings if finding.code in _LOST and finding.code not in accepted)
 
 
-def data_risks(verdict: Verdict) -> tuple[Finding, ...]:
+def list_data_risks(verdict: Verdict) -> tuple[Finding, ...]:
     """Return the findings that may leave an app's clients without their data.
 
     The command repeats them in its result, because few people read the top of a log.
@@ -92,34 +92,34 @@ def data_risks(verdict: Verdict) -> tuple[Finding, ...]:
     return tuple(finding for finding in (*verdict.mistakes, *verdict.warnings) if finding.code in codes)
 
 
-def with_lost_fields_of(definitions: Sequence[Spec], verdict: Verdict) -> Verdict:
+def add_lost_field_warnings(definitions: Sequence[Spec], verdict: Verdict) -> Verdict:
     """Return the verdict plus a warning for each ignored or dropped field in definitions that Marathon has not
     checked.
     """
     if not definitions:
         return verdict
-    from mesosctl.shared.marathon_model.preview import preview
+    from mesosctl.shared.marathon_model.preview import preview_change
 
-    mistakes = preview(change_of(definitions, force=False), stored=()).mistakes
+    mistakes = preview_change(make_change(definitions, force=False), stored=()).mistakes
     lost = (mistake for mistake in mistakes if mistake.code in _LOST)
     return msgspec.structs.replace(verdict, warnings=(*verdict.warnings, *lost))
 
 
-def _refused(refusals: Sequence[Finding], sources: Mapping[str, str]) -> MesosctlError:
+def _choose_refusal_error(refusals: Sequence[Finding], sources: Mapping[str, str]) -> MesosctlError:
     """Return the error for Marathon's refusals.
 
     An invalid definition is reported before a lock, because waiting for the other deployment would not fix it.
     """
     invalid = [finding for finding in refusals if finding.status != HTTPStatus.CONFLICT]
     if invalid:
-        return InvalidDefinition("\n".join(_lines(invalid, sources)), fix="nothing was changed")
+        return InvalidDefinition("\n".join(_format_refusals(invalid, sources)), fix="nothing was changed")
     if locks := [finding for finding in refusals if finding.code == Code.LOCKED]:
         deployments = ", ".join(dict.fromkeys(id for finding in locks for id in finding.deployments))
         return Locked(f"an earlier deployment is still in progress: {deployments}", fix=LOCKED_FIX)
-    return Exists("\n".join(_lines(refusals, sources)), fix="nothing was changed")
+    return Exists("\n".join(_format_refusals(refusals, sources)), fix="nothing was changed")
 
 
-def _lines(refusals: Sequence[Finding], sources: Mapping[str, str]) -> Iterator[str]:
+def _format_refusals(refusals: Sequence[Finding], sources: Mapping[str, str]) -> Iterator[str]:
     """Yield the lines of an error message: a headline for each id, followed by its findings."""
     by_id: dict[str, list[Finding]] = defaultdict(list)
     for finding in refusals:
@@ -134,36 +134,38 @@ def _lines(refusals: Sequence[Finding], sources: Mapping[str, str]) -> Iterator[
             headline = "Marathon refuses this change:"
         yield ": ".join(filter(None, (sources.get(id), id, headline)))
         for finding in findings:
-            yield f"  {finding_text(finding)}; {finding.fix}" if finding.fix else f"  {finding_text(finding)}"
+            yield f"  {describe_finding(finding)}; {finding.fix}" if finding.fix else f"  {describe_finding(finding)}"
 
 
-def finding_text(finding: Finding) -> str:
+def describe_finding(finding: Finding) -> str:
     """Return a finding's field and what is wrong with it, as one line."""
     return finding.message if finding.field in ("", "/") else f"{finding.field}: {finding.message}"
 
 
-def _acceptable(mistake: Finding, sources: Mapping[str, str]) -> Problem:
+def _to_acceptable_problem(mistake: Finding, sources: Mapping[str, str]) -> Problem:
     """Return a probable mistake as a `Problem` that `--accept` can override."""
-    text = ": ".join(filter(None, (sources.get(mistake.id), mistake.id, finding_text(mistake))))
+    text = ": ".join(filter(None, (sources.get(mistake.id), mistake.id, describe_finding(mistake))))
     apps = (mistake.id,) if mistake.id else ()
     return Problem(mistake.code, (), text, mistake.fix or "correct it", apps=apps, may_be_accepted=True)
 
 
-def _without_the_server(connection: ClusterConnection, change: Change) -> Verdict:
+def _compute_verdict_locally(connection: ClusterConnection, change: Change) -> Verdict:
     """Return a verdict for a Marathon that has no dry run, from its stored definitions, settings and deployments."""
-    from mesosctl.shared.marathon_model.preview import preview
+    from mesosctl.shared.marathon_model.preview import preview_change
 
     marathon = connection.marathon
-    setup = _setup(marathon)
-    verdict = preview(change, marathon.definitions(), setup, services_before_verdicts(marathon, connection.cluster))
+    setup = _fetch_setup(marathon)
+    verdict = preview_change(
+        change, marathon.definitions(), setup, detect_cluster_services(marathon, connection.cluster)
+    )
     changed = {effect.id for effect in verdict.consequences if effect.action != "none"}
 
     refusals = list(verdict.refusals)
     for definition in (*change.apps, *change.pods) if setup else ():
         if definition["id"] in changed:
-            refusals += _refusals_of_our_earlier_release(marathon, definition)
+            refusals += _find_unsupported_features(marathon, definition)
 
-    blocking_deployments = tuple(deployment.id for deployment in in_progress(marathon, changed)) if changed else ()
+    blocking_deployments = tuple(deployment.id for deployment in list_in_progress(marathon, changed)) if changed else ()
     if blocking_deployments and not change.force:
         refusals.append(
             Finding(Code.LOCKED, "", "/", "is locked", status=HTTPStatus.CONFLICT, deployments=blocking_deployments)
@@ -173,7 +175,7 @@ def _without_the_server(connection: ClusterConnection, change: Change) -> Verdic
     )
 
 
-def _setup(marathon: MarathonClient) -> Setup | None:
+def _fetch_setup(marathon: MarathonClient) -> Setup | None:
     """Return the settings that decide which definitions a Marathon accepts.
 
     Return None unless it is the Marathon that mesosctl ships, because only its rules are known here.
@@ -187,7 +189,7 @@ def _setup(marathon: MarathonClient) -> Setup | None:
     return Setup("default", info.config.features, info.config.mesos_role or "*", apache_mesos=True)
 
 
-def _refusals_of_our_earlier_release(marathon: MarathonClient, definition: Spec) -> list[Finding]:
+def _find_unsupported_features(marathon: MarathonClient, definition: Spec) -> list[Finding]:
     """Return refusals for secrets and resource limits in a definition that an earlier release of our Marathon cannot
     provide.
     """
@@ -196,7 +198,7 @@ def _refusals_of_our_earlier_release(marathon: MarathonClient, definition: Spec)
     with suppress(ModelError):
         spec: RunSpec = parse_pod(definition) if specs.is_pod(definition) else parse_app(definition)
         if spec.secrets:
-            violations += unavailable(marathon, spec)
+            violations += find_unusable_secrets(marathon, spec)
         parts = spec.containers if isinstance(spec, Pod) else (spec,)
         if marathon.settings().setup is None and any(part.resourceLimits for part in parts):
             violations.append(

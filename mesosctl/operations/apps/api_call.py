@@ -59,7 +59,7 @@ class ApiCall:
         return True
 
 
-def api_call(path: str, method: str | None, body: bytes | None, headers: Sequence[str]) -> ApiCall:
+def build_api_call(path: str, method: str | None, body: bytes | None, headers: Sequence[str]) -> ApiCall:
     """Build a request from the user's arguments, or raise UsageError.
 
     Each of `headers` has the form `NAME: VALUE`. They override the defaults for Accept and Content-Type.
@@ -88,14 +88,14 @@ def api_call(path: str, method: str | None, body: bytes | None, headers: Sequenc
     return ApiCall(method, target, body, all_headers)
 
 
-def server_for(connection: ClusterConnection, call: ApiCall, to: str | None) -> HttpServer:
+def choose_server(connection: ClusterConnection, call: ApiCall, to: str | None) -> HttpServer:
     """Return the server for a request: a responding Marathon, or the leading master.
 
     `to` selects one of them, and otherwise the request's path does. Raise MesosctlError if the server cannot be
     reached, or would leak the user's password to an agent.
     """
     if (to or call.server) == "marathon":
-        return connection.marathon.responding()
+        return connection.marathon.find_responding_server()
     if call.reaches_agent and connection.master_forwards_password():
         raise RefusedError(
             "this master has no --logins, so it would pass your password on to the agent",

@@ -13,20 +13,20 @@ from dataclasses import dataclass, replace
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
-from mesosctl.definitions.files import Definition, files_in, read, with_own_id
+from mesosctl.definitions.files import Definition, expand_folders, read, with_own_id
 from mesosctl.definitions.jobs import split_jobs
 from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.diff import differences
+from mesosctl.inspection.apps.diff import list_differences
 from mesosctl.inspection.apps.kept_volumes import describe_beyond_file, with_volumes_of_rollbacks
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.jobs import ApplyJobs, JobsPlan
-from mesosctl.operations.apps.plans import ChangeKind, SpecChange, compared, losses_of
+from mesosctl.operations.apps.plans import ChangeKind, SpecChange, compare_specs, find_losses
 from mesosctl.operations.apps.release import AppsRelease
-from mesosctl.operations.apps.release_plan import DesiredTree, ReleasePlan, completed, creation, is_below
+from mesosctl.operations.apps.release_plan import DesiredTree, ReleasePlan, complete_plan, is_below, plan_creation
 from mesosctl.operations.apps.tracking import WaitOptions
-from mesosctl.shared.marathon_model import absolute
+from mesosctl.shared.marathon_model import make_absolute
 from mesosctl.support.frozen import frozen
 
 
@@ -39,9 +39,9 @@ class ApplyPlan(ReleasePlan):
     """
 
 
-def definitions_to_apply(files: Sequence[str]) -> tuple[list[Definition], list[Definition]]:
+def read_definitions_to_apply(files: Sequence[str]) -> tuple[list[Definition], list[Definition]]:
     """Read files and folders, and return two lists: the apps, pods and groups, and the jobs. May raise UsageError."""
-    others, jobs = split_jobs(definition for file in files_in(files) for definition in read(file))
+    others, jobs = split_jobs(definition for file in expand_folders(files) for definition in read(file))
     return list(map(with_own_id, others)), jobs
 
 
@@ -61,10 +61,10 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
     def plan(self, connection: ClusterConnection) -> ApplyPlan:
         """Compare the files with Marathon's definitions, and return what to create, update and destroy."""
-        scope = self._prune_scope()
+        scope = self._find_groups_to_prune()
         tree = DesiredTree(connection.marathon, self.definitions)
         desired = [
-            _replacement(tree.present[id].body, member) if id in tree.present else creation(member)
+            _plan_replacement(tree.present[id].body, member) if id in tree.present else plan_creation(member)
             for id, member in tree.specs.items()
         ]
 
@@ -74,25 +74,27 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             if is_obsolete and any(is_below(id, group) for group in scope):
                 pruned.append(SpecChange(id=id, kind=ChangeKind.DESTROY, before=member.body))
 
-        plan = ApplyPlan(changes=(*desired, *pruned), groups=tuple(tree.group_changes()), pruned_groups=tuple(scope))
-        plan = completed(
+        plan = ApplyPlan(
+            changes=(*desired, *pruned), groups=tuple(tree.find_group_changes()), pruned_groups=tuple(scope)
+        )
+        plan = complete_plan(
             plan, tree, connection, command="app apply", force=self.force, accepted=self.accepted, judged=desired
         )
-        plan = replace(plan, warnings=(*plan.warnings, *_kept_volumes(tree)))
+        plan = replace(plan, warnings=(*plan.warnings, *_describe_kept_volumes(tree)))
         if len(plan.waves) > 1 and not self.options.wait:
             plan = replace(
                 plan, warnings=(*plan.warnings, "with --no-wait, dependencies that involve pods are ignored")
             )
 
         if self.jobs and not plan.refusal:
-            jobs = self._jobs_operation().plan(connection)
+            jobs = self._make_jobs_operation().plan(connection)
             plan = replace(plan, jobs=jobs, pending=plan.pending or jobs.pending, refusal=jobs.refusal)
 
         if not pruned or plan.refusal:
             return plan
-        pruned_specs = [specs.current(connection.marathon, change.id) for change in pruned]
+        pruned_specs = [specs.fetch_definition(connection.marathon, change.id) for change in pruned]
         question = f"Apply this, and destroy {', '.join(change.id for change in pruned)}?"
-        return replace(plan, question=question, losses=losses_of(connection, pruned_specs))
+        return replace(plan, question=question, losses=find_losses(connection, pruned_specs))
 
     def apply(self, plan: ApplyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Deploy the release, store the jobs, and then destroy what is pruned."""
@@ -104,17 +106,17 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             release.await_unchanged(Reached.READY)
 
         if plan.jobs:
-            self._jobs_operation().apply(plan.jobs, connection, emit)
-        for change in plan.of_kind(ChangeKind.DESTROY):
+            self._make_jobs_operation().apply(plan.jobs, connection, emit)
+        for change in plan.select_changes(ChangeKind.DESTROY):
             with suppress(NotFound):
                 deployment = specs.destroy(connection.marathon, change.before, force=self.force)
                 release.tracker.follow([change.id], deployment, f"destroy {change.id}", Reached.DESTROYED)
         return release.tracker.outcome
 
-    def _jobs_operation(self) -> ApplyJobs:
+    def _make_jobs_operation(self) -> ApplyJobs:
         return ApplyJobs(definitions=self.jobs, accepted=self.accepted, command="app apply")
 
-    def _prune_scope(self) -> list[str]:
+    def _find_groups_to_prune(self) -> list[str]:
         """Return the groups in which `--prune` may destroy apps: those given with `--group`, or else those in the
         files.
 
@@ -131,7 +133,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             )
 
         defined = [definition.id for definition in self.definitions if definition.is_group and definition.id != "/"]
-        scope = list(dict.fromkeys(absolute(group) for group in self.pruned_groups or defined))
+        scope = list(dict.fromkeys(make_absolute(group) for group in self.pruned_groups or defined))
         if not scope:
             raise UsageError("--prune needs a scope, but the files define no group", fix="add --group GROUP")
 
@@ -145,19 +147,19 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         return scope
 
 
-def _replacement(before: Spec, definition: Definition) -> SpecChange:
+def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
     """Return the change from an app's or a pod's stored definition to the one in its file: an update, a scaling, or
     none.
     """
-    from_file = specs.replacement(before, definition.body)
+    from_file = specs.build_replacement(before, definition.body)
     after = with_volumes_of_rollbacks(from_file, before)
     # The labels that mesosctl itself adds do not count as a change by the user.
-    change = compared(_as_written(before), _as_written(after), whole=True)
+    change = compare_specs(_strip_own_labels(before), _strip_own_labels(after), whole=True)
 
     kind = change.kind
     if kind is ChangeKind.UPDATE:
         rescaled = specs.with_instances(change.after, specs.instances_of(before))
-        kind = kind if differences(rescaled, change.before, whole=True) else ChangeKind.SCALE
+        kind = kind if list_differences(rescaled, change.before, whole=True) else ChangeKind.SCALE
     # The file asks for no instances, so the label with which a rollback has suspended the app must be removed.
     elif specs.is_suspended_by_rollback(before):
         kind = ChangeKind.SCALE
@@ -169,12 +171,12 @@ def _replacement(before: Spec, definition: Definition) -> SpecChange:
     return replace(change, kind=kind, before=before, after=after, asks_for_none=asks_for_none)
 
 
-def _kept_volumes(tree: DesiredTree) -> Iterator[str]:
+def _describe_kept_volumes(tree: DesiredTree) -> Iterator[str]:
     """Yield warnings about volumes that an app keeps although its file lacks them, or gives them a smaller size."""
     for id, member in tree.specs.items():
         if id in tree.present:
             yield from describe_beyond_file(member.body, tree.present[id].body)
 
 
-def _as_written(spec: Spec) -> Spec:
+def _strip_own_labels(spec: Spec) -> Spec:
     return specs.without_labels(spec, *specs.OWN_LABELS)

@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.deployments import never_started
+from mesosctl.inspection.apps.deployments import are_locked_only_by_first_start
 from mesosctl.inspection.apps.lookup import absolute, find
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
-from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted, losses_of
+from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, find_losses
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model.answers.verdict import Change
 from mesosctl.support.frozen import frozen
@@ -47,19 +47,19 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
     def plan(self, connection: ClusterConnection) -> DestroyPlan:
         """Look up what would be destroyed and which volumes would be lost, and have Marathon check the removal."""
         ids = tuple(dict.fromkeys(map(absolute, self.names)))
-        targets = tuple(DestroyTarget(id=id, contents=self._contents(connection, id)) for id in ids)
+        targets = tuple(DestroyTarget(id=id, contents=self._fetch_contents(connection, id)) for id in ids)
         doomed = {spec["id"]: spec for target in targets for spec in target.contents}
         groups = ids if self.are_groups else ()
         plan = DestroyPlan(
             targets=targets,
             groups=groups,
             changes=tuple(SpecChange(id=id, kind=ChangeKind.DESTROY, before=spec) for id, spec in doomed.items()),
-            losses=losses_of(connection, doomed.values(), groups),
+            losses=find_losses(connection, doomed.values(), groups),
             question=f"Destroy {', '.join(doomed or ids)}?",
         )
 
-        force = self.force or never_started(connection.marathon, doomed, among=doomed)
-        return admitted(plan, connection, Change(removals=ids, force=force), command="app destroy")
+        force = self.force or are_locked_only_by_first_start(connection.marathon, doomed, among=doomed)
+        return add_verdict(plan, connection, Change(removals=ids, force=force), command="app destroy")
 
     def apply(self, plan: DestroyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Destroy the targets one after another, and follow each deployment."""
@@ -67,7 +67,7 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
         doomed = [change.id for change in plan.changes]
         for target in plan.targets:
             ids = [spec["id"] for spec in target.contents]
-            force = self.force or never_started(marathon, ids, among=doomed)
+            force = self.force or are_locked_only_by_first_start(marathon, ids, among=doomed)
             if self.are_groups:
                 deployment = marathon.destroy_group(target.id, force=force)
             else:
@@ -75,7 +75,9 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
             tracker.follow(ids, deployment, f"destroy {target.id}", Reached.DESTROYED)
         return tracker.outcome
 
-    def _contents(self, connection: ClusterConnection, id: str) -> tuple[Spec, ...]:
+    def _fetch_contents(self, connection: ClusterConnection, id: str) -> tuple[Spec, ...]:
         if not self.are_groups:
             return (find(connection, id).spec,)
-        return tuple(member.body for member in specs.members(connection.marathon.group(id)) if not member.is_group)
+        return tuple(
+            member.body for member in specs.list_group_members(connection.marathon.group(id)) if not member.is_group
+        )

@@ -20,12 +20,12 @@ from mesosctl.clients import workloads
 from mesosctl.clients.errors import Locked, Unavailable
 from mesosctl.clients.jobs import ActiveRun, runs_by_host
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.clients.master import Agent, Master, is_of
-from mesosctl.clients.state import AppState, waiting
+from mesosctl.clients.master import Agent, Master, is_agent_of_host
+from mesosctl.clients.state import AppState, find_waiting
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.apps.waiting import EVERY, DeploymentError
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.private_files import state_folder, write_private
+from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Move, Moves
@@ -62,19 +62,19 @@ class Drain:
         self._timeout = timeout
         self._waits_for_room = waits_for_room
         self._counts_file = self._state.drain(host.name)
-        self._again = f"run this again, or cancel the drain: mesosctl undrain {host.name}"
+        self._retry_advice = f"run this again, or cancel the drain: mesosctl undrain {host.name}"
 
     @property
     def is_unfinished(self) -> bool:
         return self._counts_file.exists()
 
-    def workloads(self) -> Workloads:
+    def read_workloads(self) -> Workloads:
         """Return all apps and pods of the cluster."""
-        return self._read()
+        return self._fetch_workloads()
 
     def plan(self, successor: str = "") -> Moves:
         """Return what a drain would do now, or after a host named `successor` has joined with the same settings."""
-        return self._plan(self._read(), successor)
+        return self._make_plan(self._fetch_workloads(), successor)
 
     def run(self, confirmed: Moves, tell: Callable[[str], None]) -> None:
         """Drain the agent, and return once it has no tasks. `tell` is called with progress messages.
@@ -88,13 +88,13 @@ class Drain:
         tell(f"{self._host.name} no longer accepts new tasks")
 
         # Tasks may have come and gone while the operator was reading the plan.
-        current = self._read()
-        plan = self._plan(current)
-        plan.check_against(confirmed, self._host.name, f"to see the new plan, {self._again}")
+        current = self._fetch_workloads()
+        plan = self._make_plan(current)
+        plan.check_against(confirmed, self._host.name, f"to see the new plan, {self._retry_advice}")
 
         if self._marathon:
-            with self._explaining_locks(f"wait for that deployment, then {self._again}"):
-                self._move(self._marathon, plan, current, tell)
+            with self._explain_locks(f"wait for that deployment, then {self._retry_advice}"):
+                self._move_instances(self._marathon, plan, current, tell)
             self._wait_for_jobs(plan.agent, tell)
         if plan.agent.state != "DRAINED":
             self._finish(plan.agent)
@@ -108,37 +108,42 @@ class Drain:
         """Let the agent get tasks again, and scale back what an interrupted drain has left with more instances."""
         if self._marathon and self.is_unfinished:
             fix = "wait for that deployment, or end it with `mesosctl app cancel APP`; then run this again"
-            with self._explaining_locks(fix):
+            with self._explain_locks(fix):
                 self._scale_back(self._marathon)
         if (agent := self._master.find(self._host)) and agent.deactivated:
             self._master.reactivate(agent)
 
-    def _read(self) -> Workloads:
-        return workloads.read(self._marathon) if self._marathon else {}
+    def _fetch_workloads(self) -> Workloads:
+        return workloads.read_states(self._marathon) if self._marathon else {}
 
-    def _plan(self, states: Workloads, successor: str = "") -> Moves:
+    def _make_plan(self, states: Workloads, successor: str = "") -> Moves:
         agent, agents = self._master.agent(self._host), self._master.agents()
         if successor and not any(listed.hostname == successor for listed in agents):
-            agents.append(drain_plan.successor_of(agent, successor))
+            agents.append(drain_plan.make_successor(agent, successor))
 
         marathon_id = self._marathon.framework_id() if self._marathon else None
         other_frameworks = tuple(name for id, name in self._master.frameworks(agent).items() if id != marathon_id)
-        original_counts = self._original_counts(states)
-        moves = drain_plan.moves(
-            agent, agents, states, original_counts, waits_for_room=self._waits_for_room, silent=self._silent(agents)
+        original_counts = self._read_original_counts(states)
+        moves = drain_plan.plan_moves(
+            agent,
+            agents,
+            states,
+            original_counts,
+            waits_for_room=self._waits_for_room,
+            silent=self._list_down_agents(agents),
         )
-        return Moves(agent, moves, other_frameworks, self._runs(agent))
+        return Moves(agent, moves, other_frameworks, self._list_job_runs(agent))
 
-    def _silent(self, agents: Sequence[Agent]) -> list[str]:
+    def _list_down_agents(self, agents: Sequence[Agent]) -> list[str]:
         """Return the inventory's other agent hosts whose agents are down.
 
         A deactivated agent does not count, because the master reports a drained agent as inactive too.
         """
         responding = [agent for agent in agents if agent.connected or agent.deactivated]
         others = (host for host in self._cluster.with_role(Role.AGENT) if host.name != self._host.name)
-        return [host.name for host in others if not any(is_of(agent, host) for agent in responding)]
+        return [host.name for host in others if not any(is_agent_of_host(agent, host) for agent in responding)]
 
-    def _runs(self, agent: Agent) -> tuple[ActiveRun, ...]:
+    def _list_job_runs(self, agent: Agent) -> tuple[ActiveRun, ...]:
         return runs_by_host(self._marathon).get(agent.hostname, ()) if self._marathon else ()
 
     def _refuse_concurrent(self, plan: Moves) -> None:
@@ -148,7 +153,7 @@ class Drain:
         """
         apps = {move.app for move in plan.moves}
         for other in self._cluster.hosts:
-            shared = _saved_counts(self._state.drain(other.name)).keys() & apps
+            shared = _read_saved_counts(self._state.drain(other.name)).keys() & apps
             if shared and other.name != self._host.name:
                 raise RefusedError(
                     f"the drain of {other.name} has not finished moving {', '.join(sorted(shared))}",
@@ -161,27 +166,29 @@ class Drain:
         Scaling an app would cancel its deployment, and that deployment may still need this agent.
         """
 
-        def deploying(current: Workloads) -> list[str]:
-            scaled_up = self._original_counts(current)
+        def list_deploying(current: Workloads) -> list[str]:
+            scaled_up = self._read_original_counts(current)
             return [id for id, app in current.items() if app.actions and app.on(agent) and id not in scaled_up]
 
-        if ids := deploying(self._read()):
+        if ids := list_deploying(self._fetch_workloads()):
             tell(f"waiting for the deployment of {', '.join(ids)}")
-            if self._until(lambda current: not deploying(current)) is None:
-                fix = f"let it finish or cancel it (mesosctl app show {ids[0]}), then {self._again}"
+            if self._poll_workloads(lambda current: not list_deploying(current)) is None:
+                fix = f"let it finish or cancel it (mesosctl app show {ids[0]}), then {self._retry_advice}"
                 raise DeploymentError(f"{', '.join(ids)} is still being deployed after {self._timeout:g} s", fix=fix)
 
-    def _move(self, marathon: MarathonClient, plan: Moves, current: Workloads, tell: Callable[[str], None]) -> None:
+    def _move_instances(
+        self, marathon: MarathonClient, plan: Moves, current: Workloads, tell: Callable[[str], None]
+    ) -> None:
         """Scale the apps up, kill their old tasks once the replacements are ready, and scale them back."""
         moving = [move for move in plan.moves if move.replaced]
-        original_counts = self._original_counts(current) | {move.app: move.instances for move in moving}
+        original_counts = self._read_original_counts(current) | {move.app: move.instances for move in moving}
         targets = {move.app: move.instances + len(move.replaced) for move in moving}
         counts = {
             id: (instances, max(current[id].wanted, targets.get(id, 0))) for id, instances in original_counts.items()
         }
 
         # Save the counts before anything is scaled, so that an interrupted drain can restore them.
-        with state_folder(self._state):
+        with lock_state_folder(self._state):
             # Check again, because two drains may have begun at the same moment.
             self._refuse_concurrent(plan)
             write_private(self._counts_file, json.dumps(counts))
@@ -191,27 +198,27 @@ class Drain:
                 workloads.scale(marathon, current[id], instances)
 
         for move in moving:
-            self._replace(marathon, plan.agent, move)
+            self._replace_tasks(marathon, plan.agent, move)
             tell(f"{move.app}: moved {plural(len(move.replaced), 'instance')}")
         self._scale_back(marathon)
 
-    def _replace(self, marathon: MarathonClient, agent: Agent, move: Move) -> None:
+    def _replace_tasks(self, marathon: MarathonClient, agent: Agent, move: Move) -> None:
         """Wait for an app's replacements, then kill its old tasks."""
-        current = self._until(partial(_is_replaced, agent, move))
+        current = self._poll_workloads(partial(_is_replaced, agent, move))
         if current is None:
-            reason = waiting(marathon.queue(), move.app) or "it is not healthy yet"
+            reason = find_waiting(marathon.queue(), move.app) or "it is not healthy yet"
             raise DeploymentError(
                 f"{move.app} has no replacement after {self._timeout:g} s: {reason}",
-                fix=f"make room on other agents or repair the app, then {self._again}",
+                fix=f"make room on other agents or repair the app, then {self._retry_advice}",
             )
 
-        remaining = current[move.app].on(agent) if move.app in self._original_counts(current) else []
+        remaining = current[move.app].on(agent) if move.app in self._read_original_counts(current) else []
         if old_tasks := [instance.task for instance in remaining if instance.task in move.replaced]:
             workloads.retire(marathon, current[move.app], old_tasks)
 
     def _scale_back(self, marathon: MarathonClient) -> None:
-        current = self._read()
-        for id, instances in self._original_counts(current).items():
+        current = self._fetch_workloads()
+        for id, instances in self._read_original_counts(current).items():
             workloads.scale(marathon, current[id], instances)
         self._counts_file.unlink(missing_ok=True)
 
@@ -219,10 +226,10 @@ class Drain:
         """Give the job runs on the agent time to finish, because they cannot move. After the timeout, the drain goes
         on.
         """
-        if runs := self._runs(agent):
+        if runs := self._list_job_runs(agent):
             tell(f"waiting up to {self._timeout:g} s for {', '.join(map(str, runs))}")
-            if self._until(lambda _: not self._runs(agent)) is None:
-                for run in self._runs(agent):
+            if self._poll_workloads(lambda _: not self._list_job_runs(agent)) is None:
+                for run in self._list_job_runs(agent):
                     tell(f"killing {run}, which has not finished")
 
     def _finish(self, agent: Agent) -> None:
@@ -238,24 +245,24 @@ class Drain:
             fix = f"`mesosctl logs mesos-agent --limit {self._host.name}` shows why; then run this again"
             raise MesosctlError(f"{self._host.name} still has tasks after {self._timeout:g} s", fix=fix)
 
-    def _original_counts(self, current: Workloads) -> dict[str, int]:
+    def _read_original_counts(self, current: Workloads) -> dict[str, int]:
         """Return the original instance count of each app that this drain has scaled up, unless someone has scaled it
         since.
         """
-        counts = _saved_counts(self._counts_file).items()
+        counts = _read_saved_counts(self._counts_file).items()
         return {
             id: count
             for id, (count, temporary_count) in counts
             if id in current and count < current[id].wanted <= temporary_count
         }
 
-    def _until(self, condition: Callable[[Workloads], bool]) -> Workloads | None:
+    def _poll_workloads(self, condition: Callable[[Workloads], bool]) -> Workloads | None:
         """Poll the apps and pods until `condition` is true for them, and return them. Return None after the timeout."""
         current: Workloads = {}
 
         def holds_now() -> bool:
             nonlocal current
-            current = self._read()
+            current = self._fetch_workloads()
             return condition(current)
 
         election_errors = (TransportError, Unavailable)
@@ -264,7 +271,7 @@ class Drain:
         )
 
     @contextmanager
-    def _explaining_locks(self, fix: str) -> Iterator[None]:
+    def _explain_locks(self, fix: str) -> Iterator[None]:
         """Turn Marathon's refusal to scale an app that is being deployed into a DeploymentError with this advice."""
         try:
             yield
@@ -272,7 +279,7 @@ class Drain:
             raise DeploymentError(f"an app of {self._host.name} cannot be scaled: {error.what}", fix=fix) from None
 
 
-def _saved_counts(path: Path) -> dict[str, tuple[int, int]]:
+def _read_saved_counts(path: Path) -> dict[str, tuple[int, int]]:
     """Return, for each app that a drain has scaled up, its original instance count and the temporary one."""
     try:
         counts = json.loads(path.read_text(encoding="utf-8"))

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from mesosctl.clients import requirements
 from mesosctl.clients.jobs import ActiveRun
 from mesosctl.clients.master import Agent
-from mesosctl.clients.placement import allowed_agents, lacking
+from mesosctl.clients.placement import allowed_agents, list_lacking_resources
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.support.text import host_list
@@ -68,7 +68,7 @@ class Moves:
             raise MesosctlError(what, where=host, fix=fix)
 
 
-def moves(
+def plan_moves(
     agent: Agent,
     agents: Sequence[Agent],
     workloads: Mapping[str, AppState],
@@ -105,7 +105,7 @@ def moves(
         )
 
         placed = [node for instance in workload.active for node in agents if instance.is_on(node)]
-        replaceable, reason, waits = _place(workload, needed, candidates, placed, free, waits_for_room)
+        replaceable, reason, waits = _place_replacements(workload, needed, candidates, placed, free, waits_for_room)
         pinned = requirements.why_pinned(workload)
         only_silent_agents_remain = bool(silent) and not candidates
         if needed and only_silent_agents_remain and waits_for_room and not pinned:
@@ -130,7 +130,7 @@ def moves(
     return tuple(planned)
 
 
-def _place(
+def _place_replacements(
     workload: AppState,
     needed: int,
     candidates: Sequence[Agent],
@@ -150,14 +150,14 @@ def _place(
     if needed and (pinned or not candidates):
         return 0, pinned or "no other agent is available", ""
 
-    needs, waits = requirements.resources(workload), ""
+    needs, waits = requirements.sum_resources(workload), ""
     for count in range(needed):
         allowed, rules = allowed_agents(workload, candidates, placed)
         if not allowed:
             return count, f"no other agent meets its constraints while it is running here: {', '.join(rules)}", waits
 
-        chosen = min(allowed, key=lambda agent: len(lacking(needs, free[agent.id])))
-        if short_of := lacking(needs, free[chosen.id]):
+        chosen = min(allowed, key=lambda agent: len(list_lacking_resources(needs, free[agent.id])))
+        if short_of := list_lacking_resources(needs, free[chosen.id]):
             waits = waits or f"no other agent has enough free {' and '.join(short_of)}"
             if not waits_for_room:
                 return count, waits, ""
@@ -168,7 +168,7 @@ def _place(
     return needed, "", waits
 
 
-def successor_of(agent: Agent, hostname: str) -> Agent:
+def make_successor(agent: Agent, hostname: str) -> Agent:
     """Return an empty agent that has not joined yet, with the same attributes and resources as `agent`."""
     return Agent(
         id=hostname,

@@ -27,7 +27,7 @@ from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.support.frozen import frozen
 
-__all__ = ["SHELL", "CannotRunError", "ExecTarget", "exec_target"]
+__all__ = ["SHELL", "CannotRunError", "ExecTarget", "find_exec_target"]
 
 
 @frozen(kw_only=True)
@@ -42,19 +42,19 @@ class ExecTarget:
     """A function that opens a session in the container."""
 
 
-def exec_target(
+def find_exec_target(
     connection: ClusterConnection, name: str, *, instance: str | None, container: str | None, agent_user: str | None
 ) -> ExecTarget:
     """Choose a running container of the app or pod `name`, without changing anything. Raise MesosctlError if there is
     none.
     """
     app = specs.state_of(connection.marathon, find(connection, name))
-    see_why = f"see why: {connection.command(f'show {app.id}')}"
+    see_why = f"see why: {connection.format_command(f'show {app.id}')}"
     if not app.instances:
         raise SessionError(f"{app.id} has no instances", fix=see_why)
 
     chosen_instance = choose_instance(app, instance)
-    agent = TaskAgent(connection.agent_of(chosen_instance, agent_user), chosen_instance.host)
+    agent = TaskAgent(connection.make_agent_client_factory(chosen_instance, agent_user), chosen_instance.host)
     running = agent.running_containers()
     task, container_name = choose_task(app.id, chosen_instance, container, running.__contains__)
     place = f"{app.id}, instance {chosen_instance.short} on {chosen_instance.host}"
@@ -66,12 +66,14 @@ def exec_target(
     cluster, had_choice = connection.cluster, len(app.instances) > 1 or len(chosen_instance.tasks) > 1
     if cluster and not cluster.can(Capability.DOCKER_EXEC) and agent.runs_in_docker(task):
         return ExecTarget(
-            place=place, had_choice=had_choice, open=_over_ssh(cluster, chosen_instance.host, running[task])
+            place=place, had_choice=had_choice, open=_make_ssh_opener(cluster, chosen_instance.host, running[task])
         )
     return ExecTarget(place=place, had_choice=had_choice, open=partial(TaskSession, agent, running[task]))
 
 
-def _over_ssh(cluster: DeclaredCluster, hostname: str, container: ContainerId) -> Callable[[], AttachableSession]:
+def _make_ssh_opener(
+    cluster: DeclaredCluster, hostname: str, container: ContainerId
+) -> Callable[[], AttachableSession]:
     """Return a function that opens a session over SSH, through the Docker engine on an agent's host."""
     # These imports are local, because entering other tasks does not need them.
     from mesosctl.clients.docker_session import DockerSession

@@ -11,7 +11,7 @@ from typing import Any
 
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.jobs import JobClient
-from mesosctl.definitions.jobs import one_off
+from mesosctl.definitions.jobs import define_one_off_job
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.job_output import RunOutput, Write
@@ -77,28 +77,30 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
     def plan(self, connection: ClusterConnection) -> JobRunPlan:
         jobs = JobClient(connection.marathon)
         if isinstance(self.job, str):
-            connection.refuse_images([{"id": self.job, "container": jobs.job(self.job).run}])
+            connection.refuse_images_without_docker([{"id": self.job, "container": jobs.job(self.job).run}])
             return JobRunPlan(id=self.job, title=self.job)
 
         task = self.job
-        job = one_off(cmd=task.cmd, image=task.image, cpus=task.cpus, mem=task.mem, group=jobs.deploy_group())
-        connection.refuse_images([{"id": job["id"], "container": job["run"]}])
-        jobs.completed(job, exists=False)
+        job = define_one_off_job(
+            cmd=task.cmd, image=task.image, cpus=task.cpus, mem=task.mem, group=jobs.deploy_group()
+        )
+        connection.refuse_images_without_docker([{"id": job["id"], "container": job["run"]}])
+        jobs.preview_put(job, exists=False)
         return JobRunPlan(id=job["id"], title=task.cmd or task.image or "", temporary=job)
 
     def apply(self, plan: JobRunPlan, connection: ClusterConnection, emit: Callable[[RunEvent], None]) -> RunStatus:
         jobs = JobClient(connection.marathon)
         if plan.temporary is None:
-            return self._run(jobs, plan.id, emit)
+            return self._start_and_follow(jobs, plan.id, emit)
         try:
             jobs.put(plan.temporary, exists=False)
-            return self._run(jobs, plan.id, emit)
+            return self._start_and_follow(jobs, plan.id, emit)
         finally:
             # If this fails, Marathon removes the temporary job later.
             with suppress(MesosctlError):
                 jobs.destroy(plan.id, stop_runs=True)
 
-    def _run(self, jobs: JobClient, id: str, emit: Callable[[RunEvent], None]) -> RunStatus:
+    def _start_and_follow(self, jobs: JobClient, id: str, emit: Callable[[RunEvent], None]) -> RunStatus:
         output = RunOutput(jobs, id, self.write, lambda text: emit(RunRemark(id, text)))
         run = jobs.start(id)
         try:

@@ -16,7 +16,7 @@ from mesosctl.clients.jobs import JobClient
 from mesosctl.definitions.files import Definition, Json, file_warnings
 from mesosctl.errors import RefusedError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.diff import masked_diff
+from mesosctl.inspection.apps.diff import make_masked_diff
 from mesosctl.operations.apps import admission
 from mesosctl.operations.apps.base import MarathonOperation, MarathonPlan
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus
@@ -69,17 +69,19 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
     def plan(self, connection: ClusterConnection) -> JobsPlan:
         """Have Marathon check the definitions, and compare them with the stored jobs."""
         jobs = JobClient(connection.marathon)
-        connection.refuse_images({"id": job.id, "container": job.body["run"]} for job in self.definitions)
+        connection.refuse_images_without_docker(
+            {"id": job.id, "container": job.body["run"]} for job in self.definitions
+        )
         stored = {job.id: job for job in jobs.jobs("schedules")}
 
-        verdict = admission.ask(connection, Change(jobs=tuple(job.body for job in self.definitions)))
-        changes = () if verdict.refusals else self._changes(jobs, stored)
-        verdict = _excusing_unchanged(verdict, changes)
+        verdict = admission.fetch_verdict(connection, Change(jobs=tuple(job.body for job in self.definitions)))
+        changes = () if verdict.refusals else self._compare_jobs(jobs, stored)
+        verdict = _downgrade_old_mistakes(verdict, changes)
 
         sources = {job.id: job.source for job in self.definitions}
         return JobsPlan(
             pending=any(change.kind != "none" for change in changes),
-            refusal=admission.refusal(verdict, self.accepted, sources, command=self.command),
+            refusal=admission.make_refusal_error(verdict, self.accepted, sources, command=self.command),
             verdict=verdict,
             accepted=self.accepted,
             changes=changes,
@@ -98,7 +100,7 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
                 emit(JobApplied(change=change, next_run_at=job.next_run_at))
         return plan.changes
 
-    def _changes(self, jobs: JobClient, stored: dict[str, JobStatus]) -> tuple[JobChange, ...]:
+    def _compare_jobs(self, jobs: JobClient, stored: dict[str, JobStatus]) -> tuple[JobChange, ...]:
         """Return the change for each definition, or raise one InvalidDefinition that lists all those that are invalid.
 
         Only a Marathon before 0.4 refuses definitions at this point, because it gives no verdict beforehand.
@@ -106,7 +108,7 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
         changes, problems = [], []
         for definition in self.definitions:
             try:
-                changes.append(_change(jobs, definition, stored.get(definition.id)))
+                changes.append(_compare_job(jobs, definition, stored.get(definition.id)))
             except InvalidDefinition as error:
                 problems.append(f"{definition.id}: {error.what}")
         if problems:
@@ -150,21 +152,21 @@ class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, Sequence[JobRemo
         return plan.removals
 
 
-def _change(jobs: JobClient, definition: Definition, stored: JobStatus | None) -> JobChange:
+def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | None) -> JobChange:
     """Return whether a job is created, updated or unchanged, with the diff of an update.
 
     Marathon fills in the defaults on both sides of the comparison, so the client does not need to know them.
     """
-    after = _definition_of(jobs.completed(definition.body, exists=stored is not None))
+    after = _extract_definition(jobs.preview_put(definition.body, exists=stored is not None))
     if stored is None:
         return JobChange(definition=definition, kind="create")
-    before = _definition_of(stored)
+    before = _extract_definition(stored)
     if before == after:
         return JobChange(definition=definition, kind="none")
-    return JobChange(definition=definition, kind="update", diff=masked_diff(definition.id, before, after))
+    return JobChange(definition=definition, kind="update", diff=make_masked_diff(definition.id, before, after))
 
 
-def _excusing_unchanged(verdict: Verdict, changes: Sequence[JobChange]) -> Verdict:
+def _downgrade_old_mistakes(verdict: Verdict, changes: Sequence[JobChange]) -> Verdict:
     """Return the verdict with the mistakes in unchanged jobs turned into warnings.
 
     For a Marathon before 0.4 the verdict is computed locally, and treats every job and its mistakes as new.
@@ -177,7 +179,7 @@ def _excusing_unchanged(verdict: Verdict, changes: Sequence[JobChange]) -> Verdi
     )
 
 
-def _definition_of(job: JobStatus) -> Json:
+def _extract_definition(job: JobStatus) -> Json:
     """Return a job's definition as JSON, without the times of its next runs."""
     definition: Json = msgspec.json.decode(msgspec.json.encode(job))
     for schedule in definition.setdefault("schedules", []):

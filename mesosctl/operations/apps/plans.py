@@ -16,7 +16,7 @@ from mesosctl.clients.answers import Spec
 from mesosctl.clients.trash import Holdings
 from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.diff import diff, differences
+from mesosctl.inspection.apps.diff import diff_update, list_differences
 from mesosctl.operations.apps import admission
 from mesosctl.operations.apps.base import MarathonPlan
 from mesosctl.shared.marathon_model.answers.verdict import Change, Verdict
@@ -66,19 +66,19 @@ class SpecChange:
         return specs.is_suspended_by_rollback(self.before) and specs.instances_of(self.after, 0) > 0
 
 
-def compared(before: Spec, after: Spec, *, whole: bool, kind: ChangeKind = ChangeKind.UPDATE) -> SpecChange:
+def compare_specs(before: Spec, after: Spec, *, whole: bool, kind: ChangeKind = ChangeKind.UPDATE) -> SpecChange:
     """Return the change from one definition to another, which has the kind NONE if they do not differ.
 
     If `whole` is false, `after` is a partial definition, and the fields that it omits keep their values.
     """
-    fields = tuple(difference.field for difference in differences(after, before, whole=whole))
+    fields = tuple(difference.field for difference in list_differences(after, before, whole=whole))
     return SpecChange(
         id=before["id"],
         kind=kind if fields else ChangeKind.NONE,
         before=before,
         after=after,
         fields=fields,
-        diff=tuple(diff(before, after, whole=whole)) if fields else (),
+        diff=tuple(diff_update(before, after, whole=whole)) if fields else (),
     )
 
 
@@ -105,14 +105,14 @@ class AppsPlan(MarathonPlan):
     warnings: tuple[str, ...] = ()
     losses: DestructionLosses | None = None
 
-    def of_kind(self, *kinds: ChangeKind) -> list[SpecChange]:
+    def select_changes(self, *kinds: ChangeKind) -> list[SpecChange]:
         return [change for change in self.changes if change.kind in kinds]
 
 
 AnyPlan = TypeVar("AnyPlan", bound=AppsPlan)
 
 
-def admitted(
+def add_verdict(
     plan: AnyPlan,
     connection: ClusterConnection,
     change: Change,
@@ -122,17 +122,17 @@ def admitted(
     sources: Mapping[str, str] | None = None,
 ) -> AnyPlan:
     """Return the plan with Marathon's verdict on `change`, and with the refusal that follows from it, if any."""
-    verdict = admission.ask(connection, change)
+    verdict = admission.fetch_verdict(connection, change)
     return replace(
         plan,
         verdict=verdict,
         accepted=tuple(accepted),
-        replaced=deployments.described(connection.marathon, verdict.overridden),
-        refusal=plan.refusal or admission.refusal(verdict, accepted, sources, command=command),
+        replaced=deployments.describe_running(connection.marathon, verdict.overridden),
+        refusal=plan.refusal or admission.make_refusal_error(verdict, accepted, sources, command=command),
     )
 
 
-def losses_of(
+def find_losses(
     connection: ClusterConnection, doomed: Collection[Spec], groups: Collection[str] = ()
 ) -> DestructionLosses:
     """Return the tasks and volumes that are lost with the apps and pods in `doomed`, or with these groups."""

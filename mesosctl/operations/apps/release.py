@@ -19,7 +19,7 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.kept_volumes import describe_kept_now
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
-from mesosctl.operations.apps.admission import data_risks, known_unserved, lost_fields
+from mesosctl.operations.apps.admission import list_data_risks, list_known_unserved, list_lost_fields
 from mesosctl.operations.apps.events import (
     Advice,
     AppReport,
@@ -33,7 +33,7 @@ from mesosctl.operations.apps.events import (
 )
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import ReleasePlan
-from mesosctl.operations.apps.release_requests import ReleaseRequests, is_uncertain, patiently
+from mesosctl.operations.apps.release_requests import ReleaseRequests, is_uncertain, retry_while_unavailable
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED
 
@@ -73,15 +73,15 @@ class AppsRelease:
         self._rolls_back = rolls_back
 
         self._requests = ReleaseRequests(connection.marathon, plan, force=force, creates_only=creates_only)
-        self._lost_fields = lost_fields(plan.verdict, plan.accepted)
+        self._lost_fields = list_lost_fields(plan.verdict, plan.accepted)
         self.tracker = DeploymentTracker(
             connection,
             emit,
             options,
-            known_unserved=known_unserved(plan.verdict),
+            known_unserved=list_known_unserved(plan.verdict),
             asked_for_none={change.id for change in plan.changes if change.asks_for_none},
             lost_fields=self._lost_fields,
-            risks=data_risks(plan.verdict),
+            risks=list_data_risks(plan.verdict),
         )
 
     def deploy(self) -> None:
@@ -89,12 +89,12 @@ class AppsRelease:
 
         On failure, raise a MesosctlError whose message lists what has been rolled back.
         """
-        self.tracker.ports.note_open([change.id for change in self._plan.of_kind(ChangeKind.UPDATE)])
+        self.tracker.ports.record_open_ports([change.id for change in self._plan.select_changes(ChangeKind.UPDATE)])
         try:
-            with self._sending():
+            with self._roll_back_on_refusal():
                 self._requests.prepare()
             for wave in self._plan.waves:
-                with self._sending():
+                with self._roll_back_on_refusal():
                     for deployment, changes in self._requests.send(wave):
                         self._emit(DeploymentSent(deployment=deployment.id, ids=tuple(change.id for change in changes)))
                 self._await_sent(is_last=wave is self._plan.waves[-1])
@@ -108,28 +108,28 @@ class AppsRelease:
         An app that matches its file may still be deploying or broken, after an earlier run that was not rolled back.
         With `reports_all`, those that already work are reported too.
         """
-        unchanged = {change.id: change.after for change in self._plan.of_kind(ChangeKind.NONE)}
-        goal = WaitGoal(unserved=self.tracker.judgement(unchanged).unserved)
+        unchanged = {change.id: change.after for change in self._plan.select_changes(ChangeKind.NONE)}
+        goal = WaitGoal(unserved=self.tracker.make_lenient_judgement(unchanged).list_blocking_urls)
         always_reported = unchanged.keys() if reports_all else {lost.id for lost in self._lost_fields}
 
         awaited: dict[str, Spec] = {}
-        for id, app in waiting.look(self._connection.marathon, unchanged).items():
-            if id in always_reported or _is_unsettled(app) or goal.awaited_urls(app):
+        for id, app in waiting.fetch_app_states(self._connection.marathon, unchanged).items():
+            if id in always_reported or _is_unsettled(app) or goal.list_awaited_urls(app):
                 awaited[id] = unchanged[id]
         if not awaited:
             return
 
         try:
-            self.tracker.judge(awaited, [], f"wait for {', '.join(awaited)}", steady=waiting.EVERY)
+            self.tracker.await_working_release(awaited, [], f"wait for {', '.join(awaited)}", steady=waiting.EVERY)
         except DeploymentError as error:
             id = error.id if isinstance(error, ReleaseFailed) else next(iter(awaited))
-            history = self._connection.command(f"history {id}")
+            history = self._connection.format_command(f"history {id}")
             fix = f"this run did not change it, so nothing was rolled back; see: {history}"
             raise MesosctlError(error.what, fix=fix) from None
         self.tracker.report(list(awaited), reached)
 
     @contextmanager
-    def _sending(self) -> Iterator[None]:
+    def _roll_back_on_refusal(self) -> Iterator[None]:
         """Roll back what has been sent so far, if a request in the `with` block is refused.
 
         Marathon may refuse a request that passed its dry run, if someone else has changed something since. Nothing is
@@ -142,7 +142,7 @@ class AppsRelease:
                 fix = "Marathon may have accepted part of the release. Run the command again to complete it"
                 raise MesosctlError(error.what, where=error.where, fix=fix) from None
             if self._requests.has_changed:
-                raise self._rolled_back(error) from None
+                raise self._roll_back(error) from None
             raise
 
     def _await_sent(self, *, is_last: bool) -> None:
@@ -162,26 +162,28 @@ class AppsRelease:
         stable_seconds = self._options.stable if is_last and any(map(_starts_new_code, sent)) else 0.0
 
         try:
-            self.tracker.judge({change.id: change.after for change in sent}, deployments, title, steady=stable_seconds)
+            self.tracker.await_working_release(
+                {change.id: change.after for change in sent}, deployments, title, steady=stable_seconds
+            )
         except DeploymentReplaced as error:
-            fix = f"nothing was rolled back; see: {self._connection.command('list')}"
+            fix = f"nothing was rolled back; see: {self._connection.format_command('list')}"
             raise MesosctlError(error.what, fix=fix) from None
         except DeploymentError as error:
-            raise (self._rolled_back(error) if self._rolls_back else self._left_in_place(error)) from None
+            raise (self._roll_back(error) if self._rolls_back else self._explain_kept_release(error)) from None
         if is_last:
             self.tracker.report([change.id for change in sent], Reached.DEPLOYED)
 
-    def _rolled_back(self, cause: MesosctlError) -> MesosctlError:
+    def _roll_back(self, cause: MesosctlError) -> MesosctlError:
         """Roll the release back, and return the error that ends the command."""
-        requests, secrets = self._requests, self._plan.secret_undo.kept()
+        requests, secrets = self._requests, self._plan.secret_undo.report_as_kept()
         try:
-            patiently(requests.roll_back)
+            retry_while_unavailable(requests.roll_back)
             self._emit(RollbackBegan(results=dict(requests.results), secrets=secrets))
             reports = self._await_rollback() if self._options.wait else ()
-            kept_volumes = patiently(self._kept_volumes)
+            kept_volumes = retry_while_unavailable(self._describe_kept_volumes)
         except MesosctlError as error:
             self._emit(RollbackEnded(is_complete=False))
-            return incomplete_rollback(self._connection, cause, error, [secret.text for secret in secrets])
+            return make_failed_rollback_error(self._connection, cause, error, [secret.text for secret in secrets])
 
         is_complete = not {RollbackResult.KEPT, RollbackResult.SUPERSEDED} & set(requests.results.values())
         self._emit(RollbackEnded(is_complete=is_complete, reports=reports))
@@ -189,16 +191,16 @@ class AppsRelease:
         summaries = {
             report.id: f": {report.state.summary}" for report in reports if report.state and report.state.wanted
         }
-        lines = [f"{id} {self._described(id)}{summaries.get(id, '')}" for id in sorted(requests.results)]
-        return completed_rollback(cause, [*(secret.text for secret in secrets), *lines, *kept_volumes])
+        lines = [f"{id} {self._describe_result(id)}{summaries.get(id, '')}" for id in sorted(requests.results)]
+        return make_rolled_back_error(cause, [*(secret.text for secret in secrets), *lines, *kept_volumes])
 
-    def _kept_volumes(self) -> list[str]:
+    def _describe_kept_volumes(self) -> list[str]:
         """Return a line for each volume that a restored app has kept from the failed release."""
         results = self._requests.results
         restored = (change for change in self._plan.released if results.get(change.id) is RollbackResult.RESTORED)
         return [line for change in restored for line in describe_kept_now(self._connection.marathon, change.before)]
 
-    def _described(self, id: str) -> str:
+    def _describe_result(self, id: str) -> str:
         result = self._requests.results[id]
         was_resumed = any(change.id == id and change.resumes for change in self._plan.changes)
         if was_resumed and result is RollbackResult.RESTORED:
@@ -212,40 +214,42 @@ class AppsRelease:
         results, undoing = self._requests.results, self._requests.undoing
         reports: tuple[AppReport, ...] = ()
         if remaining := [id for id in results if results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)]:
-            judgement = self.tracker.judgement({change.id: change.before for change in self._plan.released})
+            judgement = self.tracker.make_lenient_judgement(
+                {change.id: change.before for change in self._plan.released}
+            )
             self.tracker.watch(remaining, undoing, f"roll back {', '.join(remaining)}", WaitGoal(), judgement=judgement)
-            reports = self.tracker.rolled_back_states()
+            reports = self.tracker.make_rollback_reports()
         if destroyed := [id for id in results if results[id] is RollbackResult.DESTROYED]:
             self.tracker.watch(destroyed, undoing, "", WaitGoal(gone=True))
         return reports
 
-    def _left_in_place(self, cause: DeploymentError) -> MesosctlError:
+    def _explain_kept_release(self, cause: DeploymentError) -> MesosctlError:
         """Return the error for a failed release that is not rolled back."""
         advice = f"{cause.fix}\n  " if cause.fix else ""
-        return MesosctlError(cause.what, fix=f"{advice}The release stays in place. {self._ways_forward()}")
+        return MesosctlError(cause.what, fix=f"{advice}The release stays in place. {self._suggest_next_steps()}")
 
     def _advise_after_interrupt(self) -> None:
         if self._requests.results:
-            text = f"The rollback continues in Marathon; see: {self._connection.command('list')}"
+            text = f"The rollback continues in Marathon; see: {self._connection.format_command('list')}"
         elif self._requests.sent:
             deployments = ", ".join(deployment.id for deployment, _ in self._requests.sent)
-            text = f"Nothing is rolled back: the deployment {deployments} continues.\n  {self._ways_forward()}"
+            text = f"Nothing is rolled back: the deployment {deployments} continues.\n  {self._suggest_next_steps()}"
         else:
             return
         self._emit(Advice(text=f"\n{text}"))
 
-    def _ways_forward(self) -> str:
+    def _suggest_next_steps(self) -> str:
         """Return advice on how to follow or undo a release that this command leaves in place."""
         snapshot = self.tracker.last
         if snapshot.steps or not snapshot.apps:
             undo_commands = [f"cancel {deployment.id}" for deployment, _ in self._requests.sent]
         else:
-            undo_commands = [f"rollback {change.id}" for change in self._plan.of_kind(ChangeKind.UPDATE)]
-        commands = "".join(f"\n    {self._connection.command(arguments)}" for arguments in undo_commands)
+            undo_commands = [f"rollback {change.id}" for change in self._plan.select_changes(ChangeKind.UPDATE)]
+        commands = "".join(f"\n    {self._connection.format_command(arguments)}" for arguments in undo_commands)
         return "Run the command again to follow it." + (f" To roll back:{commands}" if commands else "")
 
 
-def completed_rollback(cause: MesosctlError, lines: Sequence[str]) -> MesosctlError:
+def make_rolled_back_error(cause: MesosctlError, lines: Sequence[str]) -> MesosctlError:
     """Return the error for a failed release, with a line for each thing that was rolled back."""
     is_timeout = isinstance(cause, DeploymentError) and not isinstance(cause, ReleaseFailed)
     what = "\n  ".join([cause.what, *lines])
@@ -253,7 +257,7 @@ def completed_rollback(cause: MesosctlError, lines: Sequence[str]) -> MesosctlEr
     return MesosctlError(what, where=cause.where, fix=None if is_timeout else cause.fix)
 
 
-def incomplete_rollback(
+def make_failed_rollback_error(
     connection: ClusterConnection, cause: MesosctlError, error: MesosctlError, lines: Sequence[str]
 ) -> MesosctlError:
     """Return the error for a rollback that did not complete.
@@ -261,7 +265,7 @@ def incomplete_rollback(
     `lines` describes each changed secret, because its new value may break the old definition too.
     """
     what = "\n  ".join([cause.what, f"the rollback did not complete: {error.what}", *lines])
-    return MesosctlError(what, where=cause.where, fix=f"see what is running now: {connection.command('list')}")
+    return MesosctlError(what, where=cause.where, fix=f"see what is running now: {connection.format_command('list')}")
 
 
 def _is_unsettled(app: AppState) -> bool:

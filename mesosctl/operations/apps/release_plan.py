@@ -19,12 +19,12 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.definitions.files import Definition, file_warnings
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.secrets import old_values
+from mesosctl.inspection.apps.secrets import find_outdated_secrets
 from mesosctl.operations.apps import admission
-from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted
+from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict
 from mesosctl.operations.apps.secret_undo import SecretUndo
 from mesosctl.operations.apps.trashed_data import TrashedData
-from mesosctl.shared.marathon_model import absolute, parent
+from mesosctl.shared.marathon_model import make_absolute, parent
 from mesosctl.shared.marathon_model.answers.verdict import Change, GainedAndLost, Verdict
 from mesosctl.support.frozen import frozen
 
@@ -55,7 +55,7 @@ class ReleasePlan(AppsPlan):
     @property
     def released(self) -> list[SpecChange]:
         """The changes that are deployed: creations, updates and scalings."""
-        return self.of_kind(ChangeKind.CREATE, ChangeKind.UPDATE, ChangeKind.SCALE)
+        return self.select_changes(ChangeKind.CREATE, ChangeKind.UPDATE, ChangeKind.SCALE)
 
 
 class DesiredTree:
@@ -66,20 +66,20 @@ class DesiredTree:
     """
 
     def __init__(self, marathon: MarathonClient, definitions: Sequence[Definition]) -> None:
-        self.present = {member.id: member for member in specs.members(marathon.group("/"))}
+        self.present = {member.id: member for member in specs.list_group_members(marathon.group("/"))}
         self.warnings = file_warnings(definitions)
         self.members = [member for definition in definitions for member in definition.members]
         self.groups = [member for member in self.members if member.is_group]
-        self.specs = _by_id(self.members)
+        self.specs = _index_by_id(self.members)
         """The apps and pods in the files, by id."""
         for member in self.members:
             self._refuse_conflict(member)
 
-    def group_changes(self) -> Iterator[GroupChange]:
+    def find_group_changes(self) -> Iterator[GroupChange]:
         """Yield a change for each group in the files that needs a request of its own."""
         for group in self.groups:
-            before = dependencies_of(self.present[group.id]) if group.id in self.present else None
-            after = dependencies_of(group)
+            before = read_group_dependencies(self.present[group.id]) if group.id in self.present else None
+            after = read_group_dependencies(group)
             is_new_and_empty = before is None and not any(is_below(member.id, group.id) for member in self.members)
             if after != (before or ()) or is_new_and_empty:
                 yield GroupChange(id=group.id, before=before, after=after)
@@ -100,7 +100,7 @@ class DesiredTree:
             id, kind = parent(id), "group"
 
 
-def creation(member: Definition) -> SpecChange:
+def plan_creation(member: Definition) -> SpecChange:
     asks_for_none = specs.stated_instances(member.body) == 0
     return SpecChange(id=member.id, kind=ChangeKind.CREATE, after=member.body, asks_for_none=asks_for_none)
 
@@ -108,7 +108,7 @@ def creation(member: Definition) -> SpecChange:
 AnyRelease = TypeVar("AnyRelease", bound=ReleasePlan)
 
 
-def completed(
+def complete_plan(
     plan: AnyRelease,
     tree: DesiredTree,
     connection: ClusterConnection,
@@ -123,53 +123,55 @@ def completed(
     `judged` lists the changes that Marathon is asked to check. If there is a refusal, the plan is returned early,
     without waves.
     """
-    pruned = tuple(change.id for change in plan.of_kind(ChangeKind.DESTROY))
+    pruned = tuple(change.id for change in plan.select_changes(ChangeKind.DESTROY))
     change = Change(
-        groups=tuple(_judged_groups(tree, plan.groups)),
+        groups=tuple(_select_groups_to_check(tree, plan.groups)),
         apps=tuple(change.after for change in judged if not specs.is_pod(change.after)),
         pods=tuple(change.after for change in judged if specs.is_pod(change.after)),
         removals=pruned,
         force=force,
     )
     sources = {member.id: member.source for member in tree.members}
-    plan = admitted(plan, connection, change, command=command, accepted=accepted, sources=sources)
-    plan = replace(plan, verdict=_as_sent(plan.verdict, plan.of_kind(ChangeKind.NONE)))
+    plan = add_verdict(plan, connection, change, command=command, accepted=accepted, sources=sources)
+    plan = replace(plan, verdict=_clear_unsent_consequences(plan.verdict, plan.select_changes(ChangeKind.NONE)))
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
 
     # A new app may miss data that a restore has left for it on an agent.
-    trashed = TrashedData.ask(connection, plan.released, accepted)
-    verdict = structs.replace(plan.verdict, mistakes=(*plan.verdict.mistakes, *trashed.mistakes()))
-    plan = replace(plan, verdict=verdict, refusal=admission.refusal(verdict, accepted, sources, command=command))
+    trashed = TrashedData.fetch(connection, plan.released, accepted)
+    verdict = structs.replace(plan.verdict, mistakes=(*plan.verdict.mistakes, *trashed.find_mistakes()))
+    plan = replace(
+        plan, verdict=verdict, refusal=admission.make_refusal_error(verdict, accepted, sources, command=command)
+    )
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
 
-    connection.refuse_images(change.after for change in plan.released)
-    dependencies = {id: dependencies_of(group) for id, group in tree.present.items() if group.is_group}
+    connection.refuse_images_without_docker(change.after for change in plan.released)
+    dependencies = {id: read_group_dependencies(group) for id, group in tree.present.items() if group.is_group}
     dependencies |= {group.id: group.after for group in plan.groups}
 
-    restarted = [change.id for change in plan.of_kind(ChangeKind.UPDATE)]
+    restarted = [change.id for change in plan.select_changes(ChangeKind.UPDATE)]
     not_restarted = [
-        change.id for change in plan.of_kind(ChangeKind.NONE, ChangeKind.SCALE) if change.before.get("secrets")
+        change.id for change in plan.select_changes(ChangeKind.NONE, ChangeKind.SCALE) if change.before.get("secrets")
     ]
-    old_secrets = old_values(connection.marathon, not_restarted) if not_restarted else {}
+    old_secrets = find_outdated_secrets(connection.marathon, not_restarted) if not_restarted else {}
     return replace(
         plan,
         pending=bool(plan.released or plan.groups or pruned),
-        waves=_waves(plan.released, dependencies),
+        waves=_split_into_waves(plan.released, dependencies),
         warnings=(
             *tree.warnings,
-            *_idle_warnings(connection, plan),
-            *_secret_warnings(connection, old_secrets),
-            *trashed.warnings(connection.command),
+            *_warn_of_suspended_apps(connection, plan),
+            *_warn_of_old_secrets(connection, old_secrets),
+            *trashed.describe_unrestored(connection.format_command),
         ),
         old_secrets=old_secrets,
-        places=trashed.places(),
+        places=trashed.choose_agents(),
         secret_undo=SecretUndo.plan(connection.marathon, restarted),
     )
 
 
-def _as_sent(verdict: Verdict, unchanged: Sequence[SpecChange]) -> Verdict:
+def _clear_unsent_consequences(verdict: Verdict, unchanged: Sequence[SpecChange]) -> Verdict:
     """Return the verdict without the consequences that it predicts for unchanged apps.
 
     An app that matches its file is not sent. So it keeps everything, even a service port that Marathon would not
@@ -183,7 +185,7 @@ def _as_sent(verdict: Verdict, unchanged: Sequence[SpecChange]) -> Verdict:
     return structs.replace(verdict, consequences=consequences)
 
 
-def _judged_groups(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterator[Spec]:
+def _select_groups_to_check(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterator[Spec]:
     """Yield the definitions of the groups that Marathon's dry run must check.
 
     A group that only holds its members is left out. No request is sent for it, so the user needs no rights to it.
@@ -197,24 +199,26 @@ def _judged_groups(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterato
             yield own_fields
 
 
-def _idle_warnings(connection: ClusterConnection, plan: ReleasePlan) -> Iterator[str]:
+def _warn_of_suspended_apps(connection: ClusterConnection, plan: ReleasePlan) -> Iterator[str]:
     """Yield a warning for each unchanged app that stays at zero instances although its file does not ask for that.
 
     Changed apps get this warning after they are deployed.
     """
-    for change in plan.of_kind(ChangeKind.NONE):
+    for change in plan.select_changes(ChangeKind.NONE):
         if specs.instances_of(change.before) == 0 and not change.asks_for_none:
-            scale = connection.command(f"scale {change.id} 1")
+            scale = connection.format_command(f"scale {change.id} 1")
             yield f"{change.id} stays suspended, because its file sets no instances; to start it, run: {scale}"
 
 
-def _secret_warnings(connection: ClusterConnection, old_secrets: Mapping[str, Sequence[str]]) -> Iterator[str]:
+def _warn_of_old_secrets(connection: ClusterConnection, old_secrets: Mapping[str, Sequence[str]]) -> Iterator[str]:
     for id, names in old_secrets.items():
-        restart = connection.command(f"restart {id}")
+        restart = connection.format_command(f"restart {id}")
         yield f"{id} still runs with the old value of the secret {', '.join(names)}; for the new one, run: {restart}"
 
 
-def _waves(changes: Sequence[SpecChange], groups: Mapping[str, Sequence[str]]) -> tuple[tuple[SpecChange, ...], ...]:
+def _split_into_waves(
+    changes: Sequence[SpecChange], groups: Mapping[str, Sequence[str]]
+) -> tuple[tuple[SpecChange, ...], ...]:
     """Split changes into waves that are sent one after another, so that dependencies come first.
 
     Marathon orders dependencies only within one deployment, and each pod gets a deployment of its own. So only a
@@ -222,7 +226,7 @@ def _waves(changes: Sequence[SpecChange], groups: Mapping[str, Sequence[str]]) -
     """
     edges: list[tuple[str, str, bool]] = []
     for change in changes:
-        for target in _targets(change, groups):
+        for target in _list_dependencies(change, groups):
             for needed in changes:
                 if needed.id == target or is_below(needed.id, target):
                     has_pod = specs.is_pod(change.after) or specs.is_pod(needed.after)
@@ -239,13 +243,13 @@ def _waves(changes: Sequence[SpecChange], groups: Mapping[str, Sequence[str]]) -
     return tuple(tuple(change for change in changes if wave[change.id] == number) for number in numbers)
 
 
-def _targets(change: SpecChange, groups: Mapping[str, Sequence[str]]) -> list[str]:
+def _list_dependencies(change: SpecChange, groups: Mapping[str, Sequence[str]]) -> list[str]:
     """Return the ids that an app or a pod depends on, directly or through the groups above it."""
-    own = [absolute(str(target), parent(change.id)) for target in change.after.get("dependencies") or ()]
+    own = [make_absolute(str(target), parent(change.id)) for target in change.after.get("dependencies") or ()]
     return own + [target for id, targets in groups.items() if is_below(change.id, id) for target in targets]
 
 
-def _by_id(members: Sequence[Definition]) -> dict[str, Definition]:
+def _index_by_id(members: Sequence[Definition]) -> dict[str, Definition]:
     """Return the apps and pods by id. Raise UsageError if two have the same id."""
     desired: dict[str, Definition] = {}
     for member in members:
@@ -258,12 +262,12 @@ def _by_id(members: Sequence[Definition]) -> dict[str, Definition]:
     return desired
 
 
-def dependencies_of(group: Definition) -> tuple[str, ...]:
+def read_group_dependencies(group: Definition) -> tuple[str, ...]:
     """Return a group's dependencies as sorted absolute ids."""
     listed = group.body.get("dependencies") or []
     if not isinstance(listed, list):
         raise UsageError(f"the dependencies of {group.id} must be a list of ids", where=group.source)
-    return tuple(sorted({absolute(str(target), group.id) for target in listed}))
+    return tuple(sorted({make_absolute(str(target), group.id) for target in listed}))
 
 
 def is_below(id: str, group: str) -> bool:

@@ -22,9 +22,9 @@ from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.diff import differences
-from mesosctl.inspection.apps.kept_volumes import keeping_volumes
-from mesosctl.inspection.apps.waiting import WaitGoal, snapshots
+from mesosctl.inspection.apps.diff import list_differences
+from mesosctl.inspection.apps.kept_volumes import add_kept_volumes
+from mesosctl.inspection.apps.waiting import WaitGoal, watch_deployments
 from mesosctl.operations.apps import trashed_data
 from mesosctl.operations.apps.events import RollbackResult
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
@@ -81,7 +81,7 @@ class ReleaseRequests:
             self._marathon.set_dependencies(group.id, group.after, force=self._force)
             self._groups.append(group)
 
-        for change in self._plan.of_kind(ChangeKind.CREATE):
+        for change in self._plan.select_changes(ChangeKind.CREATE):
             starts_with_volumes = specs.has_volumes(change.after) and specs.instances_of(change.after)
             if change.id in self._plan.places or (starts_with_volumes and not self._creates_only):
                 self._create_suspended(change)
@@ -89,7 +89,7 @@ class ReleaseRequests:
         for change in self._plan.released:
             if hostnames := self._plan.places.get(change.id):
                 self._with_data.add(change.id)
-                trashed_data.reserve(self._marathon, change, hostnames)
+                trashed_data.reserve_volumes(self._marathon, change, hostnames)
 
     def send(self, changes: Sequence[SpecChange]) -> Iterator[Sent]:
         """Start the deployments of one wave, one for all its apps and one for each pod, and yield each when it is
@@ -114,10 +114,10 @@ class ReleaseRequests:
         # Cancel the deployments, the latest first. Where that is impossible, undo their changes one by one.
         for deployment, changes in reversed(self.sent):
             is_partly_undone = any(change.id in self.results for change in changes)
-            if is_partly_undone or not self._cancel(deployment, changes):
+            if is_partly_undone or not self._try_to_cancel(deployment, changes):
                 for change in changes:
                     if change.id not in self.results:
-                        self.results[change.id] = self._undo(change, deployment)
+                        self.results[change.id] = self._undo_change(change, deployment)
 
         # Clean up what `prepare` has created, if no deployment was sent for it.
         for change in self._plan.released:
@@ -150,17 +150,17 @@ class ReleaseRequests:
     def _create_suspended(self, change: SpecChange) -> None:
         """Create an app or pod with zero instances, and wait until that deployment has finished."""
         create = self._marathon.create_pod if specs.is_pod(change.after) else self._marathon.create
-        deployment = create(specs.suspended_by_rollback(change.after))
+        deployment = create(specs.suspend_for_rollback(change.after))
         self._prepared.add(change.id)
-        for _ in snapshots(self._marathon, [change.id], [deployment], WaitGoal(), timeout=LEADER_SECONDS):
+        for _ in watch_deployments(self._marathon, [change.id], [deployment], WaitGoal(), timeout=LEADER_SECONDS):
             pass
 
-    def _cancel(self, deployment: Deployment, changes: Sequence[SpecChange]) -> bool:
+    def _try_to_cancel(self, deployment: Deployment, changes: Sequence[SpecChange]) -> bool:
         """Cancel a deployment, record the result for each of its changes, and return True.
 
         Returns False if the deployment has already finished, or if cancelling it would give up persistent volumes.
         """
-        results = {change.id: _intended_result(change) for change in changes}
+        results = {change.id: _choose_rollback_result(change) for change in changes}
         new_with_volumes = (
             id for id in results if results[id] is RollbackResult.SUSPENDED and id not in self._prepared
         )
@@ -174,24 +174,24 @@ class ReleaseRequests:
         self.results |= results
         return True
 
-    def _undo(self, change: SpecChange, deployment: Deployment) -> RollbackResult:
+    def _undo_change(self, change: SpecChange, deployment: Deployment) -> RollbackResult:
         """Undo the change to one app or pod with a request of its own, and return what became of it.
 
         If someone else has changed or destroyed it since `deployment`, it is left alone, and the result is SUPERSEDED.
         """
-        result = _intended_result(change)
+        result = _choose_rollback_result(change)
         try:
-            present = specs.current(self._marathon, change.id)
+            present = specs.fetch_definition(self._marathon, change.id)
         except NotFound:
             return result if result is RollbackResult.DESTROYED else RollbackResult.SUPERSEDED
 
-        earlier = specs.definition_of(change.before) if change.before else specs.suspended_by_rollback(change.after)
-        earlier = keeping_volumes(self._marathon, earlier, present)
+        earlier = specs.definition_of(change.before) if change.before else specs.suspend_for_rollback(change.after)
+        earlier = add_kept_volumes(self._marathon, earlier, present)
 
         # Do not overwrite a later change. It may also be our own, from an earlier attempt at this rollback.
         has_other_version = present.get("version") != deployment.version
-        if has_other_version and differences(change.after, present, whole=True):
-            is_back = result is not RollbackResult.DESTROYED and _is_back(present, earlier)
+        if has_other_version and list_differences(change.after, present, whole=True):
+            is_back = result is not RollbackResult.DESTROYED and _is_rolled_back(present, earlier)
             return result if is_back else RollbackResult.SUPERSEDED
 
         if result is RollbackResult.DESTROYED:
@@ -201,7 +201,7 @@ class ReleaseRequests:
         return result
 
 
-def patiently(request: Callable[[], Answer]) -> Answer:
+def retry_while_unavailable(request: Callable[[], Answer]) -> Answer:
     """Call `request`, a step of a rollback, and retry while Marathon is unreachable or is electing a leader.
 
     Raises MesosctlError if it still fails after `LEADER_SECONDS`.
@@ -214,16 +214,16 @@ def is_uncertain(error: MesosctlError) -> bool:
     return isinstance(error, TransportError | Unavailable)
 
 
-def _is_back(present: Spec, earlier: Spec) -> bool:
+def _is_rolled_back(present: Spec, earlier: Spec) -> bool:
     """Return whether the present definition equals the earlier one.
 
     The label that lists kept volumes is ignored, because older versions of Marathon keep volumes without setting it.
     """
     present, earlier = specs.without_labels(present, KEPT_VOLUMES), specs.without_labels(earlier, KEPT_VOLUMES)
-    return not differences(earlier, present, whole=True)
+    return not list_differences(earlier, present, whole=True)
 
 
-def _intended_result(change: SpecChange) -> RollbackResult:
+def _choose_rollback_result(change: SpecChange) -> RollbackResult:
     """Return what a rollback should do with an app or pod, so that it never gives up persistent volumes."""
     has_volumes = specs.has_volumes(change.after)
     if change.kind is ChangeKind.CREATE:

@@ -29,9 +29,9 @@ from mesosctl.operations.apps.events import (
     RollbackEnded,
     RollbackResult,
 )
-from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted
-from mesosctl.operations.apps.release import completed_rollback, incomplete_rollback
-from mesosctl.operations.apps.release_requests import patiently
+from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict
+from mesosctl.operations.apps.release import make_failed_rollback_error, make_rolled_back_error
+from mesosctl.operations.apps.release_requests import retry_while_unavailable
 from mesosctl.operations.apps.secret_undo import SecretFate, SecretRollback, SecretUndo
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model.answers.verdict import Change
@@ -67,10 +67,10 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
         )
 
         if target.kind == "pod":
-            requests = Change(pods=(specs.restarted_pod(target.spec),), force=self.force)
+            requests = Change(pods=(specs.stamp_pod_for_restart(target.spec),), force=self.force)
         else:
             requests = Change(restarts=(target.id,), force=self.force)
-        return admitted(plan, connection, requests, command="app restart")
+        return add_verdict(plan, connection, requests, command="app restart")
 
     def apply(self, plan: RestartPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Restart the app or pod, and wait until its new instances work. If they fail, roll back and raise the
@@ -78,7 +78,7 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
         """
         (change,) = plan.changes
         tracker = DeploymentTracker(connection, emit, self.options, known_unserved=plan.known_unserved)
-        tracker.ports.note_open([change.id])
+        tracker.ports.record_open_ports([change.id])
         deployment = specs.restart(connection.marathon, change.before, force=self.force)
         has_instances = specs.instances_of(change.before) > 0
 
@@ -89,11 +89,11 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
             # If another deployment has replaced ours, a rollback would undo someone else's change.
             if isinstance(error, DeploymentReplaced) or not self.rolls_back:
                 raise
-            raise _undone(plan, tracker, deployment, error) from None
+            raise _roll_back_restart(plan, tracker, deployment, error) from None
         return tracker.outcome
 
 
-def _undone(
+def _roll_back_restart(
     plan: RestartPlan, tracker: DeploymentTracker, restart: Deployment, cause: DeploymentError
 ) -> MesosctlError:
     """Undo a failed restart as far as possible, and return the error with which the command should exit.
@@ -105,34 +105,34 @@ def _undone(
     (change,), connection = plan.changes, tracker.connection
     secrets: tuple[SecretRollback, ...] = ()
     try:
-        if _has_run(tracker.last.apps.get(change.id)):
-            secrets = patiently(lambda: plan.secret_undo.apply(connection.marathon))
+        if _has_new_instance_run(tracker.last.apps.get(change.id)):
+            secrets = retry_while_unavailable(lambda: plan.secret_undo.apply(connection.marathon))
         else:
-            secrets = plan.secret_undo.kept()
+            secrets = plan.secret_undo.report_as_kept()
 
-        undoing = patiently(lambda: _undo(connection.marathon, change, restart, secrets))
+        undoing = retry_while_unavailable(lambda: _cancel_or_restart(connection.marathon, change, restart, secrets))
         tracker.emit(RollbackBegan(results={change.id: RollbackResult.RESTORED} if undoing else {}, secrets=secrets))
         if undoing:
             # If secrets have changed, the instances must also keep running for a while. That shows that the crashes
             # have stopped.
             goal = WaitGoal(steady=tracker.options.stable if secrets else 0.0)
-            judgement = tracker.judgement({change.id: change.before})
+            judgement = tracker.make_lenient_judgement({change.id: change.before})
             tracker.watch([change.id], [undoing], f"roll back {change.id}", goal, judgement=judgement)
     except MesosctlError as error:
         tracker.emit(RollbackEnded(is_complete=False))
-        return incomplete_rollback(connection, cause, error, [secret.text for secret in secrets])
+        return make_failed_rollback_error(connection, cause, error, [secret.text for secret in secrets])
 
     if undoing:
         is_complete = all(secret.fate in (SecretFate.RESTORED, SecretFate.KEPT) for secret in secrets)
-        tracker.emit(RollbackEnded(is_complete=is_complete, reports=tracker.rolled_back_states()))
+        tracker.emit(RollbackEnded(is_complete=is_complete, reports=tracker.make_rollback_reports()))
         result = f"{change.id} is rolled back: {tracker.last.apps[change.id].summary}"
     else:
         tracker.emit(RollbackEnded(is_complete=False))
         result = f"{change.id} cannot be rolled back: its previous instances have already been replaced"
-    return completed_rollback(cause, [*(secret.text for secret in secrets), result])
+    return make_rolled_back_error(cause, [*(secret.text for secret in secrets), result])
 
 
-def _has_run(app: AppState | None) -> bool:
+def _has_new_instance_run(app: AppState | None) -> bool:
     """Return whether the program of a new instance has started.
 
     An instance that was never placed, or whose image was missing, has not seen any secret.
@@ -144,7 +144,7 @@ def _has_run(app: AppState | None) -> bool:
     return has_crashed or app.diagnosis.instances.running > 0
 
 
-def _undo(
+def _cancel_or_restart(
     marathon: MarathonClient, change: SpecChange, restart: Deployment, secrets: Sequence[SecretRollback]
 ) -> Deployment | None:
     """Cancel the restart's deployment, which keeps the previous instances that still run.
@@ -156,4 +156,4 @@ def _undo(
         return marathon.cancel(restart.id)
     if not any(secret.fate is SecretFate.RESTORED for secret in secrets):
         return None
-    return specs.restart(marathon, specs.current(marathon, change.id), force=True)
+    return specs.restart(marathon, specs.fetch_definition(marathon, change.id), force=True)

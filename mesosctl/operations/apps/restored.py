@@ -13,7 +13,7 @@ from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.waiting import look
+from mesosctl.inspection.apps.waiting import fetch_app_states
 from mesosctl.support.text import SHOWN, plural
 from mesosctl.transport import TransportError
 
@@ -54,14 +54,14 @@ def await_tasks(
 
     while True:
         with suppress(TransportError, Unavailable):
-            apps = look(marathon, expected)
-            running_now = sum(min(expected[id], _running(app)) for id, app in apps.items())
+            apps = fetch_app_states(marathon, expected)
+            running_now = sum(min(expected[id], _count_running_tasks(app)) for id, app in apps.items())
 
             # Missing tasks are excused if they can only wait for a drained agent.
             excused: dict[str, int] = {}
             incomplete_apps = []
             for id, app in apps.items():
-                missing = expected[id] - _running(app)
+                missing = expected[id] - _count_running_tasks(app)
                 if missing <= 0:
                     continue
                 if missing <= len(drained.get(id, ())) and _has_no_place(app):
@@ -102,7 +102,7 @@ def _has_no_place(app: AppState) -> bool:
     return _is_declined(app) or bool(app.waiting and not app.waiting.offers and not app.waiting.delay)
 
 
-def _running(app: AppState) -> int:
+def _count_running_tasks(app: AppState) -> int:
     """Return how many of the app's tasks are running.
 
     Tasks of a previous configuration count too, because the backup may have been made in the middle of a deployment.

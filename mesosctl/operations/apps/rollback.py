@@ -19,12 +19,12 @@ from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import ReleaseFailed
-from mesosctl.inspection.apps.kept_volumes import describe_kept, keeping_volumes
+from mesosctl.inspection.apps.kept_volumes import add_kept_volumes, describe_kept
 from mesosctl.inspection.apps.lookup import absolute, find
-from mesosctl.operations.apps.admission import change_of, known_unserved
+from mesosctl.operations.apps.admission import list_known_unserved, make_change
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
-from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted, compared
+from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, compare_specs
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.support.frozen import frozen
@@ -62,17 +62,17 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         """
         present = find(connection, self.name)
         history = VersionHistory(connection.marathon, present)
-        version = history.named(self.to) if self.to else history.previous()
-        earlier = history.restored(version)
-        restored = keeping_volumes(connection.marathon, earlier, present.spec)
+        version = history.find_version(self.to) if self.to else history.choose_rollback_version()
+        earlier = history.make_rollback_definition(version)
+        restored = add_kept_volumes(connection.marathon, earlier, present.spec)
         kept_volume_warnings = tuple(describe_kept(earlier, restored))
-        change = compared(present.spec, restored, whole=True, kind=ChangeKind.ROLLBACK)
+        change = compare_specs(present.spec, restored, whole=True, kind=ChangeKind.ROLLBACK)
         if change.kind is ChangeKind.NONE:
             return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept_volume_warnings)
 
         # A running deployment of only this app is replaced even without --force, because it is what the rollback
         # undoes.
-        running = deployments.in_progress(connection.marathon, [change.id])
+        running = deployments.list_in_progress(connection.marathon, [change.id])
         own_deployment = next((deployment for deployment in running if deployment.affected == (change.id,)), None)
         plan = AppRollbackPlan(
             changes=(change,),
@@ -86,10 +86,10 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
             else kept_volume_warnings,
         )
 
-        requests = change_of([change.after], force=plan.force)
+        requests = make_change([change.after], force=plan.force)
         # The earlier version does not mount a volume that was added later. That is not the user's mistake.
         accepted = (*self.accepted, Code.UNKNOWN_VOLUME) if kept_volume_warnings else self.accepted
-        return admitted(plan, connection, requests, command="app rollback", accepted=accepted)
+        return add_verdict(plan, connection, requests, command="app rollback", accepted=accepted)
 
     def apply(self, plan: AppRollbackPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Send the rollback and wait until the earlier version works. Raises MesosctlError if that version fails
@@ -99,15 +99,17 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
             return ()
 
         (change,) = plan.changes
-        tracker = DeploymentTracker(connection, emit, self.options, known_unserved=known_unserved(plan.verdict))
-        deployment = _send(connection.marathon, plan)
+        tracker = DeploymentTracker(connection, emit, self.options, known_unserved=list_known_unserved(plan.verdict))
+        deployment = _send_rollback(connection.marathon, plan)
         has_instances = specs.instances_of(change.after) > 0
 
         try:
             title = f"roll back {change.id}"
             tracker.follow_release(change.after, deployment, title, Reached.ROLLED_BACK, starts_new_code=has_instances)
         except ReleaseFailed as error:
-            fix = f"version {plan.version} does not work either; see: {connection.command(f'history {change.id}')}"
+            fix = (
+                f"version {plan.version} does not work either; see: {connection.format_command(f'history {change.id}')}"
+            )
             raise MesosctlError(error.what, fix=fix) from None
         return tracker.outcome
 
@@ -118,11 +120,11 @@ def _is_undone_by_cancelling(own: DeploymentAnswer, history: VersionHistory, cha
     That requires that the deployment produced the latest version, that `version` is the one before it, that the
     deployment created nothing, and that the number of instances stays the same.
     """
-    keeps_instances = specs.instances_of(history.definition(version)) == specs.instances_of(change.before)
+    keeps_instances = specs.instances_of(history.fetch_definition(version)) == specs.instances_of(change.before)
     return history.names[:2] == [own.version, version] and not own.created and keeps_instances
 
 
-def _send(marathon: MarathonClient, plan: AppRollbackPlan) -> Deployment:
+def _send_rollback(marathon: MarathonClient, plan: AppRollbackPlan) -> Deployment:
     """Cancel the running deployment if the plan says so, or else send the earlier definition. Return the deployment."""
     if plan.cancels:
         # If the deployment has finished since the plan was made, fall back to an update.
@@ -159,13 +161,13 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
 
         The user must confirm if something would be destroyed, or if the deployment includes more than the named app.
         """
-        deployment = deployments.named(connection.marathon, self.name)
+        deployment = deployments.find_by_name(connection.marathon, self.name)
         if not deployment:
             return CancelPlan(pending=False, id=find(connection, self.name).id)
         if not self.keeps:
             deployments.refuse_release_of_volumes(connection.marathon, deployment)
 
-        changes = tuple(SpecChange(id=id, kind=self._effect(deployment, id)) for id in deployment.affected)
+        changes = tuple(SpecChange(id=id, kind=self._predict_effect(deployment, id)) for id in deployment.affected)
         destroys = any(change.kind is ChangeKind.DESTROY for change in changes)
         affects_others = self.name != deployment.id and len(changes) > 1
         question = f"Cancel the deployment of {', '.join(deployment.affected)}?" if destroys or affects_others else ""
@@ -181,8 +183,8 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
             connection.marathon.abandon(plan.deployment)
             return ()
 
-        restored = [change.id for change in plan.of_kind(ChangeKind.ROLLBACK)]
-        destroyed = [change.id for change in plan.of_kind(ChangeKind.DESTROY)]
+        restored = [change.id for change in plan.select_changes(ChangeKind.ROLLBACK)]
+        destroyed = [change.id for change in plan.select_changes(ChangeKind.DESTROY)]
         tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=restored)
         undoing = connection.marathon.cancel(plan.deployment)
         if restored:
@@ -191,7 +193,7 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
             tracker.follow(destroyed, undoing, f"destroy {', '.join(destroyed)}", Reached.DESTROYED)
         return tracker.outcome
 
-    def _effect(self, deployment: DeploymentAnswer, id: str) -> ChangeKind:
+    def _predict_effect(self, deployment: DeploymentAnswer, id: str) -> ChangeKind:
         """Return what cancelling the deployment does to the app or pod with this id."""
         if self.keeps:
             return ChangeKind.CANCEL

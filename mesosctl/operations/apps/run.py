@@ -11,23 +11,23 @@ from dataclasses import dataclass, replace
 
 from mesosctl.clients import specs
 from mesosctl.definitions.edit import with_port
-from mesosctl.definitions.files import Definition, named, of_command, read
+from mesosctl.definitions.files import Definition, assign_id, define_command_app, read
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.diff import contrast, differences, masked
-from mesosctl.operations.apps.admission import with_lost_fields_of
+from mesosctl.inspection.apps.diff import format_contrast, list_differences, mask_secrets
+from mesosctl.operations.apps.admission import add_lost_field_warnings
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
-from mesosctl.operations.apps.plans import ChangeKind, SpecChange, compared
+from mesosctl.operations.apps.plans import ChangeKind, SpecChange, compare_specs
 from mesosctl.operations.apps.release import AppsRelease
-from mesosctl.operations.apps.release_plan import DesiredTree, ReleasePlan, completed, creation
+from mesosctl.operations.apps.release_plan import DesiredTree, ReleasePlan, complete_plan, plan_creation
 from mesosctl.operations.apps.tracking import WaitOptions
 
 _ARGUMENTS = {"standard input": "-", "the command line": "KEY=VALUE"}
 """For definitions that did not come from a file, the argument to show in a suggested command."""
 
 
-def definitions_to_run(
+def read_definitions_to_run(
     files: Sequence[str], *, id: str | None, instances: int | None, cmd: str | None, image: str | None, port: int | None
 ) -> list[Definition]:
     """Return the definitions for `app run`: those in `files`, or one that is built from `--cmd` and `--image`.
@@ -40,11 +40,11 @@ def definitions_to_run(
         fix = "add portMappings to the definition" if files else "let the command listen on $PORT0, which is free"
         raise UsageError("--port works only with --image", fix=fix)
 
-    definitions = [definition for file in files for definition in read(file)] or [of_command(cmd, image)]
+    definitions = [definition for file in files for definition in read(file)] or [define_command_app(cmd, image)]
     if len(definitions) > 1 and (id is not None or instances is not None):
         raise UsageError("--id and --instances work with a single app, but there are several")
 
-    first, *others = (named(definition, id) for definition in definitions)
+    first, *others = (assign_id(definition, id) for definition in definitions)
     if instances is not None and first.is_group:
         raise UsageError("--instances works with an app, but this is a group")
     body = with_port(first.body, port) if port else first.body
@@ -70,26 +70,26 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         """
         tree = DesiredTree(connection.marathon, self.definitions)
         changes = {
-            id: _comparison(tree.present[id], member) if id in tree.present else creation(member)
+            id: _compare_with_existing(tree.present[id], member) if id in tree.present else plan_creation(member)
             for id, member in tree.specs.items()
         }
 
-        refusals = (_refusal(connection, tree, changes, definition) for definition in self.definitions)
+        refusals = (_make_refusal(connection, tree, changes, definition) for definition in self.definitions)
         plan = ReleasePlan(
             changes=tuple(changes.values()),
-            groups=tuple(group for group in tree.group_changes() if group.before is None),
+            groups=tuple(group for group in tree.find_group_changes() if group.before is None),
             refusal=next(filter(None, refusals), None),
         )
 
-        created = plan.of_kind(ChangeKind.CREATE)
-        plan = completed(
+        created = plan.select_changes(ChangeKind.CREATE)
+        plan = complete_plan(
             plan, tree, connection, command="app run", force=self.force, accepted=self.accepted, judged=created
         )
 
         # Marathon was not asked about definitions that already match, so add the warnings about their ineffective
         # fields.
-        matching = [change.after for change in plan.of_kind(ChangeKind.NONE)]
-        return replace(plan, verdict=with_lost_fields_of(matching, plan.verdict))
+        matching = [change.after for change in plan.select_changes(ChangeKind.NONE)]
+        return replace(plan, verdict=add_lost_field_warnings(matching, plan.verdict))
 
     def apply(self, plan: ReleasePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Deploy the new apps and pods, and then also wait for those that already existed."""
@@ -106,31 +106,31 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         return release.tracker.outcome
 
 
-def _comparison(present: Definition, member: Definition) -> SpecChange:
+def _compare_with_existing(present: Definition, member: Definition) -> SpecChange:
     """Return how the definition `member` differs from the existing app or pod. Fields that it omits are ignored."""
-    change = compared(present.body, member.body, whole=False)
+    change = compare_specs(present.body, member.body, whole=False)
     return replace(change, asks_for_none=specs.stated_instances(member.body) == 0)
 
 
-def _refusal(
+def _make_refusal(
     connection: ClusterConnection, tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition
 ) -> RefusedError | None:
     """Return the error for a definition that conflicts with what already exists, or None if it does not."""
-    lines = list(_conflicts(tree, changes, definition))
+    lines = list(_describe_conflicts(tree, changes, definition))
     if not lines:
         return None
     source = _ARGUMENTS.get(definition.source, definition.source)
     words = f"apply {source}" if definition.is_group else f"update {definition.id} {source}"
     what = "\n  ".join([f"{definition.id} already exists with a different definition:", *lines])
-    return RefusedError(what, fix=f"change it: {connection.command(words)}")
+    return RefusedError(what, fix=f"change it: {connection.format_command(words)}")
 
 
-def _conflicts(tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition) -> Iterator[str]:
+def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition) -> Iterator[str]:
     """Yield a line for each difference between a definition and the apps, pods or groups that already exist."""
     # A missing app in an existing group is a conflict, except in the root group, which always exists. A missing pod
     # never is, because Marathon creates pods one by one.
     must_be_complete = definition.id != "/" and definition.id in tree.present
-    groups = {group.id: group for group in tree.group_changes()}
+    groups = {group.id: group for group in tree.find_group_changes()}
 
     for member in definition.members:
         if member.is_group:
@@ -144,6 +144,8 @@ def _conflicts(tree: DesiredTree, changes: dict[str, SpecChange], definition: De
                 yield f"there is no app {member.id}"
         else:
             owner = f"{member.id} " if definition.is_group else ""
-            for field in differences(member.body, changes[member.id].before):
-                now, desired = contrast(masked(field.now, field.now), masked(field.wanted, field.now))
+            for field in list_differences(member.body, changes[member.id].before):
+                now, desired = format_contrast(
+                    mask_secrets(field.now, field.now), mask_secrets(field.wanted, field.now)
+                )
                 yield f"{owner}{field.field}: {now} → {desired}"

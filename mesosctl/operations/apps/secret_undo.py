@@ -15,7 +15,7 @@ from enum import StrEnum
 from mesosctl.clients.errors import Exists, NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.secrets import SecretClient
-from mesosctl.inspection.apps.secrets import visible_secrets
+from mesosctl.inspection.apps.secrets import fetch_visible_secrets
 from mesosctl.shared.marathon_model.answers.secrets import SecretStatus
 from mesosctl.support.frozen import frozen
 
@@ -80,13 +80,15 @@ class SecretUndo:
         Call this before the release, while the old tasks still exist. They show which value has worked.
         """
         released = frozenset(ids)
-        secrets = visible_secrets(marathon) if released else ()
-        return cls(ids=released, secrets=tuple(secret for secret in secrets if _on_previous_value(secret, released)))
+        secrets = fetch_visible_secrets(marathon) if released else ()
+        return cls(
+            ids=released, secrets=tuple(secret for secret in secrets if _list_users_of_previous_value(secret, released))
+        )
 
-    def kept(self) -> tuple[SecretRollback, ...]:
+    def report_as_kept(self) -> tuple[SecretRollback, ...]:
         """Return the result KEPT for each secret, without changing any."""
         return tuple(
-            SecretRollback(name=secret.name, fate=SecretFate.KEPT, apps=_on_previous_value(secret, self.ids))
+            SecretRollback(name=secret.name, fate=SecretFate.KEPT, apps=_list_users_of_previous_value(secret, self.ids))
             for secret in self.secrets
         )
 
@@ -99,7 +101,7 @@ class SecretUndo:
 
     def _roll_back(self, client: SecretClient, secret: SecretStatus) -> SecretRollback:
         """Restore one secret, unless an app outside the release uses its new value or someone else has changed it."""
-        apps = _on_previous_value(secret, self.ids)
+        apps = _list_users_of_previous_value(secret, self.ids)
         if others := tuple(id for id in secret.up_to_date if id not in self.ids):
             return SecretRollback(name=secret.name, fate=SecretFate.SHARED, apps=apps, others=others)
 
@@ -110,6 +112,6 @@ class SecretUndo:
         return SecretRollback(name=secret.name, fate=SecretFate.RESTORED, apps=apps)
 
 
-def _on_previous_value(secret: SecretStatus, ids: Collection[str]) -> tuple[str, ...]:
+def _list_users_of_previous_value(secret: SecretStatus, ids: Collection[str]) -> tuple[str, ...]:
     """Return those of the apps and pods `ids` that are running with the secret's previous value."""
     return tuple(id for id in secret.previous.running if id in ids) if secret.previous else ()

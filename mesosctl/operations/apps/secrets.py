@@ -70,9 +70,9 @@ class RollBackSecret(MarathonOperation[SecretRollbackPlan, Never, SecretStatus])
     name: str
 
     def plan(self, connection: ClusterConnection) -> SecretRollbackPlan:
-        secret = _existing(connection, self.name)
+        secret = _fetch_secret(connection, self.name)
         if secret.previous is None:
-            fix = f"set the value that you want: {connection.command(f'set {self.name}', 'secret')}"
+            fix = f"set the value that you want: {connection.format_command(f'set {self.name}', 'secret')}"
             raise RefusedError(f"Marathon has no previous value of the secret {self.name}", fix=fix)
         return SecretRollbackPlan(secret=secret, target=secret.previous)
 
@@ -93,7 +93,7 @@ class RemoveSecret(MarathonOperation[SecretRemovalPlan, Never, SecretStatus]):
     force: bool = False
 
     def plan(self, connection: ClusterConnection) -> SecretRemovalPlan:
-        secret = _existing(connection, self.name)
+        secret = _fetch_secret(connection, self.name)
         if secret.used_by and not self.force:
             raise RefusedError(
                 f"the secret {self.name} is used by {', '.join(secret.used_by)}; nothing was changed",
@@ -107,10 +107,10 @@ class RemoveSecret(MarathonOperation[SecretRemovalPlan, Never, SecretStatus]):
         return plan.secret
 
 
-def _existing(connection: ClusterConnection, name: str) -> SecretStatus:
+def _fetch_secret(connection: ClusterConnection, name: str) -> SecretStatus:
     """Return the status of a secret. Raises NotFound if it does not exist, or if this user may not use it."""
     secret = SecretClient(connection.marathon).secrets().get(name)
     if secret is None:
-        fix = f"see: {connection.command('list', 'secret')}"
+        fix = f"see: {connection.format_command('list', 'secret')}"
         raise NotFound(f"there is no secret {name} that this login may use", fix=fix)
     return secret

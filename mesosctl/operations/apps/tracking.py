@@ -13,11 +13,11 @@ from dataclasses import replace
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import Deployment
 from mesosctl.clients.state import AppState
-from mesosctl.inspection.apps.access import access_of
+from mesosctl.inspection.apps.access import fetch_app_access
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
 from mesosctl.inspection.apps.required_ports import RequiredPorts
-from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, Snapshot, WaitGoal, snapshots
+from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, Snapshot, WaitGoal, watch_deployments
 from mesosctl.operations.apps.events import (
     Advice,
     AppReport,
@@ -104,7 +104,7 @@ class DeploymentTracker:
         should end up in, and `without` has the ids of tasks that must have been replaced. Raises DeploymentError, for
         example after the timeout.
         """
-        title = self._announce(ids, deployment, title)
+        title = self._announce_deployment(ids, deployment, title)
         if not self.options.wait:
             return
 
@@ -126,12 +126,12 @@ class DeploymentTracker:
         DeploymentError as soon as the release has failed.
         """
         ids = [definition["id"]]
-        title = self._announce(ids, deployment, title)
+        title = self._announce_deployment(ids, deployment, title)
         if not self.options.wait:
             return
 
         try:
-            self.judge(
+            self.await_working_release(
                 {ids[0]: definition}, [deployment], title, steady=self.options.stable if starts_new_code else 0.0
             )
         except KeyboardInterrupt:
@@ -139,7 +139,7 @@ class DeploymentTracker:
             raise
         self.report(ids, reached)
 
-    def judge(
+    def await_working_release(
         self, definitions: Mapping[str, Spec], deployments: Sequence[Deployment], title: str, *, steady: float = 0.0
     ) -> None:
         """Wait until these apps and pods run, are healthy, are served at their URLs, and stay so for `steady` seconds.
@@ -148,18 +148,21 @@ class DeploymentTracker:
         DeploymentError.
         """
         judgement = Judgement(
-            definitions, self.options.patience, known_unserved=self._known_unserved, awaited_ports=self.ports.awaited
+            definitions,
+            self.options.patience,
+            known_unserved=self._known_unserved,
+            awaited_ports=self.ports.list_awaited,
         )
         try:
-            goal = WaitGoal(steady=steady, unserved=judgement.unserved, awaited_ports=self.ports.awaited)
+            goal = WaitGoal(steady=steady, unserved=judgement.list_blocking_urls, awaited_ports=self.ports.list_awaited)
             self.watch(list(definitions), deployments, title, goal, judgement=judgement)
         except DeploymentReplaced:
             raise
         except DeploymentError as error:
-            self._explain(error)
+            self._explain_failure(error)
             raise
 
-    def judgement(self, definitions: Mapping[str, Spec]) -> Judgement:
+    def make_lenient_judgement(self, definitions: Mapping[str, Spec]) -> Judgement:
         """Return a `Judgement` that does not treat a closed port as a failure.
 
         It is for definitions that have run before, as in a rollback.
@@ -186,7 +189,9 @@ class DeploymentTracker:
 
         self.emit(WatchBegan(title=title, ids=tuple(ids)))
         try:
-            for snapshot in snapshots(self.connection.marathon, ids, deployments, goal, timeout=self.options.timeout):
+            for snapshot in watch_deployments(
+                self.connection.marathon, ids, deployments, goal, timeout=self.options.timeout
+            ):
                 self.last = snapshot
                 self.emit(snapshot)
                 if explains_crashes:
@@ -202,45 +207,45 @@ class DeploymentTracker:
         for id in ids:
             report = AppReport(id=id, reached=reached)
             if app := self.last.apps.get(id):
-                access = access_of(self.connection.marathon, self.connection.cluster, id)
+                access = fetch_app_access(self.connection.marathon, self.connection.cluster, id)
                 report = AppReport(
                     id=id,
                     reached=reached,
                     state=app,
-                    addresses=self._addresses(app),
-                    access=replace(access, warnings=(*access.warnings, *self._warnings(id))),
-                    doubts=(*self._doubts(app), *access.doubts),
+                    addresses=self._list_addresses(app),
+                    access=replace(access, warnings=(*access.warnings, *self._list_warnings(id))),
+                    doubts=(*self._describe_doubts(app), *access.doubts),
                 )
             self._reports.append(report)
             self.emit(report)
 
-    def rolled_back_states(self) -> tuple[AppReport, ...]:
+    def make_rollback_reports(self) -> tuple[AppReport, ...]:
         """Return a report on each app in the latest snapshot, marked as rolled back."""
         return tuple(
-            AppReport(id=id, reached=Reached.ROLLED_BACK, state=app, addresses=self._addresses(app))
+            AppReport(id=id, reached=Reached.ROLLED_BACK, state=app, addresses=self._list_addresses(app))
             for id, app in self.last.apps.items()
         )
 
-    def _addresses(self, app: AppState) -> tuple[str, ...]:
+    def _list_addresses(self, app: AppState) -> tuple[str, ...]:
         """Return the addresses at which the user can reach the app, or none if it does not use its ports."""
         if self.ports.has_only_unused(app.id):
             return ()
-        return tuple(map(self.connection.reachable, app.addresses))
+        return tuple(map(self.connection.resolve_task_address, app.addresses))
 
-    def _warnings(self, id: str) -> list[AppWarning]:
+    def _list_warnings(self, id: str) -> list[AppWarning]:
         return [AppWarning(code=risk.code, message=risk.message, fix=risk.fix) for risk in self._risks if risk.id == id]
 
-    def _doubts(self, app: AppState) -> Iterator[str]:
+    def _describe_doubts(self, app: AppState) -> Iterator[str]:
         """Yield the reasons why an app may not do what the user expects, although its deployment has succeeded."""
-        if app.crash_loop and (crashes := self.last.crashes(app)):
-            yield f"it is running at the moment, but {crashes}; see: {self.connection.command(f'logs {app.id}')}"
+        if app.crash_loop and (crashes := self.last.describe_crashes(app)):
+            yield f"it is running at the moment, but {crashes}; see: {self.connection.format_command(f'logs {app.id}')}"
         for lost in self._lost_fields:
             if lost.id == app.id:
                 yield f"it does not do what you wrote, because {lost.field} has no effect; {lost.fix}"
         if not app.wanted and app.id not in self._asked_for_none:
-            yield f"it is suspended; to start it, run: {self.connection.command(f'scale {app.id} 1')}"
+            yield f"it is suspended; to start it, run: {self.connection.format_command(f'scale {app.id} 1')}"
 
-    def _announce(self, ids: Sequence[str], deployment: Deployment | None, title: str) -> str:
+    def _announce_deployment(self, ids: Sequence[str], deployment: Deployment | None, title: str) -> str:
         """Emit that a deployment was sent, and return `title` with the deployment's id appended.
 
         If the command does not wait, also emit that the deployment is left running.
@@ -254,10 +259,10 @@ class DeploymentTracker:
 
     def _advise_after_interrupt(self, deployment: Deployment, cancellable: Sequence[str]) -> None:
         """Tell the user after Ctrl-C that the deployment continues, and how to cancel it."""
-        undo = f"; to roll it back: {self.connection.command(f'cancel {cancellable[0]}')}" if cancellable else ""
+        undo = f"; to roll it back: {self.connection.format_command(f'cancel {cancellable[0]}')}" if cancellable else ""
         self.emit(Advice(text=f"the deployment {deployment.id} continues{undo}"))
 
-    def _explain(self, error: DeploymentError) -> None:
+    def _explain_failure(self, error: DeploymentError) -> None:
         """Emit why a release has failed, and the output of the tasks that may show the cause."""
         if not isinstance(error, ReleaseFailed):
             self.emit(ReleaseHasFailed(text=error.what))
@@ -265,13 +270,15 @@ class DeploymentTracker:
             return
         self.emit(ReleaseHasFailed(text=error.what, id=error.id, reason=error.reason))
         if error.instance:
-            self.emit(CrashOutput(id=error.id, excerpt=self.connection.logs().excerpt(error.id, error.instance)))
+            self.emit(
+                CrashOutput(id=error.id, excerpt=self.connection.open_logs().read_excerpt(error.id, error.instance))
+            )
 
     def _emit_crash_output(self, skipped: Collection[str] = ()) -> set[str]:
         """Emit the output of a failed task for each app that is not in `skipped`, and return the ids of those apps."""
         crashed = set()
         for id, app in self.last.apps.items():
-            if id not in skipped and (failure := self.last.failure(app)):
-                self.emit(CrashOutput(id=id, excerpt=self.connection.logs().excerpt(id, failure.instance)))
+            if id not in skipped and (failure := self.last.find_failure(app)):
+                self.emit(CrashOutput(id=id, excerpt=self.connection.open_logs().read_excerpt(id, failure.instance)))
                 crashed.add(id)
         return crashed

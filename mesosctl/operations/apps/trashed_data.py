@@ -23,11 +23,11 @@ from mesosctl.clients.residents import Residents, ResidentTimeout
 from mesosctl.clients.trash import StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.kept_volumes import volume_names
+from mesosctl.inspection.apps.kept_volumes import list_volume_names
 from mesosctl.model import Role
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.shared.marathon_model.answers.verdict import Finding
-from mesosctl.support.text import duration
+from mesosctl.support.text import format_duration
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.transport import server_time
 
@@ -63,7 +63,7 @@ class TrashedData:
     """
 
     @classmethod
-    def ask(
+    def fetch(
         cls, connection: ClusterConnection, changes: Sequence[SpecChange], accepted: Collection[str] = ()
     ) -> TrashedData:
         """Ask the agents for their trash, if these changes create or resume an app or pod with volumes.
@@ -88,7 +88,7 @@ class TrashedData:
             can_place=needs_placing and Residents(connection.marathon).can_add_on_host(),
         )
 
-    def places(self) -> dict[str, list[str]]:
+    def choose_agents(self) -> dict[str, list[str]]:
         """Return, by app or pod id, the hostnames of the agents on which its volumes must be reserved.
 
         Only those apps and pods are listed that could otherwise start on an agent without their data.
@@ -98,20 +98,20 @@ class TrashedData:
 
         hostnames_by_id: dict[str, list[str]] = {}
         for change in (*self.created, *self.resumed):
-            if self._may_stray(change) and (hostnames := self._within_reach(change)):
+            if self._may_miss_data(change) and (hostnames := self._list_allowed_agents_with_data(change)):
                 hostnames_by_id[change.id] = hostnames
         return hostnames_by_id
 
-    def mistakes(self) -> Iterator[Finding]:
+    def find_mistakes(self) -> Iterator[Finding]:
         """Yield a finding for each new app or pod that might start without the data that are waiting for it.
 
         Either it has no volume of the right name, or it may start on another agent and that cannot be prevented here.
         """
-        places = self.places()
+        places = self.choose_agents()
         for change in self.created:
-            waiting = self._waiting_for(change.id)
-            yield from _under_other_names(change, waiting)
-            if self._may_stray(change) and change.id not in places:
+            waiting = self._find_claimed_entries(change.id)
+            yield from _find_volume_name_mismatches(change, waiting)
+            if self._may_miss_data(change) and change.id not in places:
                 entries = ", ".join(f"{entry.entry} on {entry.host}" for entry in waiting)
                 yield Finding(
                     code=WAITING_DATA,
@@ -119,46 +119,50 @@ class TrashedData:
                     field="/",
                     message=f"restored data are waiting for it ({entries}), but it may start on another agent, "
                     "with an empty volume",
-                    fix=_for_first_start(self._with_data(change))
-                    if self._within_reach(change)
-                    else f"change its constraints, which exclude {', '.join(self._with_data(change))}",
+                    fix=_suggest_temporary_constraint(self._list_agents_with_data(change))
+                    if self._list_allowed_agents_with_data(change)
+                    else f"change its constraints, which exclude {', '.join(self._list_agents_with_data(change))}",
                 )
 
-    def warnings(self, suggest: Callable[[str, str], str]) -> Iterator[str]:
+    def describe_unrestored(self, suggest: Callable[[str, str], str]) -> Iterator[str]:
         """Yield a warning for each unclaimed trash entry of a new app, which will start with an empty volume instead.
 
         If the user has restored one of an app's entries, the others are not mentioned. `suggest` formats a mesosctl
         command for the message.
         """
-        unrestored = {change.id for change in self.created if not self._waiting_for(change.id)}
+        unrestored = {change.id for change in self.created if not self._find_claimed_entries(change.id)}
         for entry in sorted(self.entries, key=lambda entry: entry.since or 0, reverse=True):
             if entry.app in unrestored and not entry.claim:
-                age = f" (destroyed {duration(max(0, server_time.now() - entry.since))} ago)" if entry.since else ""
+                age = (
+                    f" (destroyed {format_duration(max(0, server_time.now() - entry.since))} ago)"
+                    if entry.since
+                    else ""
+                )
                 yield (
                     f"{entry.app} starts with an empty volume, although a previous one is in the trash of "
                     f"{entry.host}{age}; to get those data back, run: {suggest(f'restore {entry.entry}', 'volume')}"
                 )
 
-    def _waiting_for(self, id: str) -> list[StoredVolume]:
+    def _find_claimed_entries(self, id: str) -> list[StoredVolume]:
         """Return the trash entries that have been restored for the app or pod with this id."""
         return [entry for entry in self.entries if entry.claim.startswith(id_prefix(id))]
 
-    def _with_data(self, change: SpecChange) -> list[str]:
-        return sorted({self.hostnames[entry.host] for entry in self._waiting_for(change.id)})
+    def _list_agents_with_data(self, change: SpecChange) -> list[str]:
+        return sorted({self.hostnames[entry.host] for entry in self._find_claimed_entries(change.id)})
 
-    def _within_reach(self, change: SpecChange) -> list[str]:
+    def _list_allowed_agents_with_data(self, change: SpecChange) -> list[str]:
         """Return the hostnames of the agents that have data for the app, and that its constraints allow."""
-        return allowed_hostnames(change.after, self._with_data(change))
+        return allowed_hostnames(change.after, self._list_agents_with_data(change))
 
-    def _may_stray(self, change: SpecChange) -> bool:
+    def _may_miss_data(self, change: SpecChange) -> bool:
         """Return whether data are waiting for the app, and its constraints also allow an agent that has none of
         them.
         """
-        with_data = set(self._with_data(change))
+        with_data = set(self._list_agents_with_data(change))
         return bool(with_data and set(allowed_hostnames(change.after, self.hostnames.values())) - with_data)
 
 
-def reserve(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[str]) -> None:
+def reserve_volumes(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[str]) -> None:
     """Give a suspended app or pod a stopped instance with volumes on each of these agents.
 
     Agents that already have one are skipped, and no more instances are added than the app needs. The agents move the
@@ -175,16 +179,16 @@ def reserve(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[st
     ]
     missing_count = max(0, max(1, specs.instances_of(change.after)) - len(hosts_with_instance))
     for hostname in [name for name in hostnames if name not in hosts_with_instance][:missing_count]:
-        _reserve_on(residents, change.id, hostname)
+        _reserve_on_agent(residents, change.id, hostname)
 
 
-def _reserve_on(residents: Residents, id: str, hostname: str) -> None:
+def _reserve_on_agent(residents: Residents, id: str, hostname: str) -> None:
     """Add a stopped instance of an app on one agent, and wait until its volumes exist there."""
     what = f"{id} cannot get a volume on {hostname}, where restored data are waiting for it"
     try:
         added = residents.add(id, _REASON, host=hostname)
     except Forbidden:
-        raise MesosctlError(what, fix=f"run this as an admin, or {_for_first_start([hostname])}") from None
+        raise MesosctlError(what, fix=f"run this as an admin, or {_suggest_temporary_constraint([hostname])}") from None
 
     try:
         residents.wait(added.id, lambda resident: resident.site is not None, "placed")
@@ -197,7 +201,7 @@ def _reserve_on(residents: Residents, id: str, hostname: str) -> None:
             residents.release(added.id, _REASON)
 
 
-def _under_other_names(change: SpecChange, waiting: Sequence[StoredVolume]) -> Iterator[Finding]:
+def _find_volume_name_mismatches(change: SpecChange, waiting: Sequence[StoredVolume]) -> Iterator[Finding]:
     """Yield a finding for each restored entry that is waiting for a volume name which the definition does not have.
 
     This can happen when a volume was moved to another path. It kept its original name, but the definition's file now
@@ -205,7 +209,7 @@ def _under_other_names(change: SpecChange, waiting: Sequence[StoredVolume]) -> I
     """
     for entry in waiting:
         name = entry.claim.removeprefix(id_prefix(change.id)).rpartition("#")[0]
-        names = volume_names(change.after)
+        names = list_volume_names(change.after)
         if names and name not in names:
             yield Finding(
                 code=WAITING_DATA,
@@ -216,7 +220,7 @@ def _under_other_names(change: SpecChange, waiting: Sequence[StoredVolume]) -> I
             )
 
 
-def _for_first_start(hostnames: Sequence[str]) -> str:
+def _suggest_temporary_constraint(hostnames: Sequence[str]) -> str:
     """Return advice on how to pin an app to these agents for its first start."""
     operator = "IS" if len(hostnames) == 1 else "LIKE"
     constraint = f'["hostname", "{operator}", "{"|".join(hostnames)}"]'

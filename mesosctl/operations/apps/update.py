@@ -11,15 +11,15 @@ from dataclasses import dataclass, replace
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
-from mesosctl.definitions.edit import changed, completed, is_assignment
+from mesosctl.definitions.edit import collect_changed_fields, is_assignment, merge_changes
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find
-from mesosctl.operations.apps.admission import change_of, data_risks, known_unserved, lost_fields
+from mesosctl.operations.apps.admission import list_data_risks, list_known_unserved, list_lost_fields, make_change
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
-from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted, compared
+from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, compare_specs
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.support.frozen import frozen
 
@@ -48,26 +48,26 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         """Compute the definition to send, compare it with the present one, and ask Marathon whether it would accept
         it.
         """
-        file = self._file()
+        file = self._get_file_argument()
         present = find(connection, self.name).spec
-        desired = changed(present, file, list(filter(is_assignment, self.arguments)))
+        desired = collect_changed_fields(present, file, list(filter(is_assignment, self.arguments)))
         desired_as_spec = {"containers": [], **desired} if specs.is_pod(present) else desired
         asks_for_none = specs.stated_instances(desired_as_spec) == 0
 
         # Marathon has no partial update for pods. Removing a field (a value of None) also needs the whole definition.
         needs_whole = specs.is_pod(present) or None in desired.values()
         if needs_whole and not self.replaces:
-            desired = completed(present, desired)
+            desired = merge_changes(present, desired)
         whole = self.replaces or needs_whole
         desired = {**desired, "id": present["id"]}
 
-        change = replace(compared(present, desired, whole=whole), asks_for_none=asks_for_none)
+        change = replace(compare_specs(present, desired, whole=whole), asks_for_none=asks_for_none)
         plan = UpdatePlan(pending=change.kind is not ChangeKind.NONE, changes=(change,), whole=whole)
 
-        requests = change_of([desired], force=self.force, partial=not whole)
+        requests = make_change([desired], force=self.force, partial=not whole)
         sources = {change.id: file} if file else {}
-        plan = admitted(plan, connection, requests, command="app update", accepted=self.accepted, sources=sources)
-        connection.refuse_images([desired])
+        plan = add_verdict(plan, connection, requests, command="app update", accepted=self.accepted, sources=sources)
+        connection.refuse_images_without_docker([desired])
         return plan
 
     def apply(self, plan: UpdatePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
@@ -77,13 +77,13 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             connection,
             emit,
             self.options,
-            known_unserved=known_unserved(plan.verdict),
+            known_unserved=list_known_unserved(plan.verdict),
             asked_for_none=[change.id] if change.asks_for_none else [],
-            lost_fields=lost_fields(plan.verdict, plan.accepted),
-            risks=data_risks(plan.verdict),
+            lost_fields=list_lost_fields(plan.verdict, plan.accepted),
+            risks=list_data_risks(plan.verdict),
         )
 
-        tracker.ports.note_open([change.id])
+        tracker.ports.record_open_ports([change.id])
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force, whole=plan.whole)
 
         definition = change.after if plan.whole else {**change.before, **change.after}
@@ -92,11 +92,11 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             title = f"update {change.id}"
             tracker.follow_release(definition, deployment, title, Reached.DEPLOYED, starts_new_code=starts_new_code)
         except ReleaseFailed as error:
-            undo = f"the change stays in place; to undo it, run: {connection.command(f'rollback {change.id}')}"
+            undo = f"the change stays in place; to undo it, run: {connection.format_command(f'rollback {change.id}')}"
             raise MesosctlError(error.what, fix="\n  ".join(filter(None, (error.fix, undo)))) from None
         return tracker.outcome
 
-    def _file(self) -> str | None:
+    def _get_file_argument(self) -> str | None:
         """Return the file among the arguments, or None. Raises UsageError for several, or for `--replace` without
         one.
         """
@@ -120,19 +120,19 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
 
     def plan(self, connection: ClusterConnection) -> AppsPlan:
         present = find(connection, self.name).spec
-        desired: Spec = {**specs.scaled(present, self.instances), "id": present["id"]}
+        desired: Spec = {**specs.make_scaling_fields(present, self.instances), "id": present["id"]}
         pending = specs.instances_of(present) != self.instances
         kind = ChangeKind.SCALE if pending else ChangeKind.NONE
         plan = AppsPlan(
             pending=pending, changes=(SpecChange(id=present["id"], kind=kind, before=present, after=desired),)
         )
-        requests = change_of([desired], force=self.force, partial=True)
-        return admitted(plan, connection, requests, command="app scale", accepted=self.accepted)
+        requests = make_change([desired], force=self.force, partial=True)
+        return add_verdict(plan, connection, requests, command="app scale", accepted=self.accepted)
 
     def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         (change,) = plan.changes
         tracker = DeploymentTracker(
-            connection, emit, self.options, asked_for_none=[change.id], risks=data_risks(plan.verdict)
+            connection, emit, self.options, asked_for_none=[change.id], risks=list_data_risks(plan.verdict)
         )
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force)
         reached = Reached.DEPLOYED if self.instances else Reached.SUSPENDED

@@ -18,7 +18,7 @@ from enum import StrEnum
 
 from mesosctl.clients import requirements
 from mesosctl.clients.master import Agent
-from mesosctl.clients.placement import allowed_agents, allowed_hostnames, lacking
+from mesosctl.clients.placement import allowed_agents, allowed_hostnames, list_lacking_resources
 from mesosctl.clients.residents import select_bound_to
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
@@ -101,13 +101,13 @@ class VolumePlan:
 
     def check_against(self, confirmed: VolumePlan, host: str, fix: str) -> None:
         """Raise MesosctlError if this plan gives up more volumes than the one that the operator has confirmed."""
-        if new_losses := sorted(self._losses_by_app() - confirmed._losses_by_app()):
+        if new_losses := sorted(self._count_losses_by_app() - confirmed._count_losses_by_app()):
             what = (
                 f"the plan has changed: the volumes of {', '.join(new_losses)} cannot move either; nothing was deleted"
             )
             raise MesosctlError(what, where=host, fix=fix)
 
-    def _losses_by_app(self) -> Counter[str]:
+    def _count_losses_by_app(self) -> Counter[str]:
         return Counter(loss.app for loss in self.losses)
 
 
@@ -119,7 +119,7 @@ def is_usable(agent: Agent) -> bool:
     return agent.connected and not agent.deactivated
 
 
-def giving_up(residents: Sequence[Resident], hostnames: Collection[str]) -> VolumePlan:
+def plan_giving_up_all(residents: Sequence[Resident], hostnames: Collection[str]) -> VolumePlan:
     """Return a plan that gives up all volumes on the agent with these hostnames, because the operator has asked for
     it.
     """
@@ -130,7 +130,7 @@ def giving_up(residents: Sequence[Resident], hostnames: Collection[str]) -> Volu
     return VolumePlan(losses=tuple(losses))
 
 
-def without_support(workloads: Mapping[str, AppState], hostnames: Collection[str], reason: str) -> VolumePlan:
+def plan_without_move_support(workloads: Mapping[str, AppState], hostnames: Collection[str], reason: str) -> VolumePlan:
     """Return the plan for a Marathon that cannot move volumes: all those on the leaving agent are lost.
 
     Such a Marathon includes stopped instances in its lists of tasks, so they are covered too.
@@ -177,20 +177,20 @@ class VolumePlanner:
         """By app id, the other agents on which the app has volumes, or will have after the moves planned so far."""
 
         for resident in self._residents:
-            self._count(resident.app, resident.site, is_idle=resident.stopped)
-            self._count(resident.app, resident.spare, is_idle=True)
+            self._record_existing_site(resident.app, resident.site, is_idle=resident.stopped)
+            self._record_existing_site(resident.app, resident.spare, is_idle=True)
 
     def plan(self, reported_volumes: Collection[str]) -> VolumePlan:
         """Return the plan. `reported_volumes` has the persistence ids of the volumes that the leaving agent reports."""
         fates: list[VolumeMove | VolumeLoss | Hindrance] = []
         for resident in self._residents:
             if resident.site and is_on(resident.site, self._hostnames):
-                fates.append(self._fate(resident, resident.site, reported_volumes))
+                fates.append(self._decide_fate(resident, resident.site, reported_volumes))
             elif resident.move is MoveStage.SWITCHED and is_on(resident.spare, self._hostnames):
                 # An interrupted run has moved this instance, and only its old volumes are left on the leaving agent.
                 assert resident.site
                 assert resident.spare
-                fates.append(_move(resident, resident.spare, resident.site.host, is_copied=True))
+                fates.append(_make_move(resident, resident.spare, resident.site.host, is_copied=True))
 
         return VolumePlan(
             moves=tuple(fate for fate in fates if isinstance(fate, VolumeMove)),
@@ -198,7 +198,7 @@ class VolumePlanner:
             hindrances=tuple(fate for fate in fates if isinstance(fate, Hindrance)),
         )
 
-    def _fate(
+    def _decide_fate(
         self, resident: Resident, site: VolumeSite, reported_volumes: Collection[str]
     ) -> VolumeMove | VolumeLoss | Hindrance:
         """Decide whether one instance on the leaving agent moves, loses its volumes, or cannot move yet.
@@ -209,23 +209,29 @@ class VolumePlanner:
         has_usable_spare = resident.move is MoveStage.RESERVED or resident.awaits_first_start
         if any(volume.id not in reported_volumes for volume in site.volumes):
             fix = "`mesosctl doctor` says why; its disk may not be mounted"
-            return self._loss(resident) or Hindrance(app=resident.app, reason="the agent does not report it", fix=fix)
+            return self._find_permanent_loss(resident) or Hindrance(
+                app=resident.app, reason="the agent does not report it", fix=fix
+            )
 
         # Continue a move for which volumes have already been reserved on a usable agent.
         if has_usable_spare and resident.spare and resident.spare.host in self._free:
-            return _move(resident, site, resident.spare.host)
+            return _make_move(resident, site, resident.spare.host)
 
         workload = self._workloads[resident.app]
-        needs = requirements.reservation(workload)
-        with_room = [name for name in self._allowed_now(workload) if not lacking(needs, self._free[name])]
+        needs = requirements.sum_resources_with_volumes(workload)
+        with_room = [
+            name
+            for name in self._list_allowed_hostnames(workload)
+            if not list_lacking_resources(needs, self._free[name])
+        ]
         if not with_room:
-            return self._loss(resident) or self._hindrance(workload)
+            return self._find_permanent_loss(resident) or self._explain_hindrance(workload)
 
-        chosen, *alternatives = sorted(with_room, key=self._rank)
-        self._take(resident.app, chosen, needs)
-        return replace(_move(resident, site, chosen), alternatives=tuple(alternatives))
+        chosen, *alternatives = sorted(with_room, key=self._rank_destination)
+        self._record_placement(resident.app, chosen, needs)
+        return replace(_make_move(resident, site, chosen), alternatives=tuple(alternatives))
 
-    def _allowed_now(self, workload: AppState) -> list[str]:
+    def _list_allowed_hostnames(self, workload: AppState) -> list[str]:
         """Return the usable agents that the app's constraints allow for one more instance, whether or not they have
         room.
         """
@@ -233,7 +239,7 @@ class VolumePlanner:
         allowed, _ = allowed_agents(workload, usable, self._placed.get(workload.id, ()))
         return [agent.hostname for agent in allowed]
 
-    def _suitable(self, workload: AppState) -> list[Agent]:
+    def _list_potential_agents(self, workload: AppState) -> list[Agent]:
         """Return the agents that could run an instance if they were up and empty.
 
         For an agent that is not registered, only the constraints on its hostname can be checked.
@@ -241,14 +247,18 @@ class VolumePlanner:
         registered, _ = allowed_agents(workload, list(self._agents.values()), ())
         absent = [agent for agent in self._absent if allowed_hostnames(workload.spec, [agent.hostname])]
         return [
-            *(agent for agent in registered if not lacking(requirements.reservation(workload), agent.total)),
+            *(
+                agent
+                for agent in registered
+                if not list_lacking_resources(requirements.sum_resources_with_volumes(workload), agent.total)
+            ),
             *absent,
         ]
 
-    def _loss(self, resident: Resident) -> VolumeLoss | None:
+    def _find_permanent_loss(self, resident: Resident) -> VolumeLoss | None:
         """Return a loss with its reason if no other agent could ever run the instance, or None if one might."""
         workload = self._workloads[resident.app]
-        if self._suitable(workload):
+        if self._list_potential_agents(workload):
             return None
 
         others = [*self._agents.values(), *self._absent]
@@ -258,13 +268,19 @@ class VolumePlanner:
         elif not allowed:
             cause, reason = LossCause.PINNED, f"no other agent meets its constraints: {', '.join(rules)}"
         else:
-            short_of = min((lacking(requirements.reservation(workload), agent.total) for agent in allowed), key=len)
+            short_of = min(
+                (
+                    list_lacking_resources(requirements.sum_resources_with_volumes(workload), agent.total)
+                    for agent in allowed
+                ),
+                key=len,
+            )
             cause, reason = LossCause.NO_ROOM, f"no other agent has enough {' and '.join(short_of)}, even when empty"
         return VolumeLoss(app=resident.app, instance=resident.id, cause=cause, reason=reason)
 
-    def _hindrance(self, workload: AppState) -> Hindrance:
+    def _explain_hindrance(self, workload: AppState) -> Hindrance:
         """Return why an instance cannot move now although a suitable agent exists, and what the operator can do."""
-        unusable = [agent for agent in self._suitable(workload) if agent.hostname not in self._free]
+        unusable = [agent for agent in self._list_potential_agents(workload) if agent.hostname not in self._free]
 
         if drained := next((agent.hostname for agent in unusable if agent.deactivated), None):
             reason, fix = f"{drained}, which could take it, is drained", f"mesosctl undrain {drained}"
@@ -272,8 +288,14 @@ class VolumePlanner:
             names = host_list([agent.hostname for agent in unusable], 60)
             reason = f"no agent that could take it is responding ({names})"
             fix = f"bring {names} back (`mesosctl doctor` says what is wrong), or add an agent"
-        elif allowed := self._allowed_now(workload):
-            short_of = min((lacking(requirements.reservation(workload), self._free[name]) for name in allowed), key=len)
+        elif allowed := self._list_allowed_hostnames(workload):
+            short_of = min(
+                (
+                    list_lacking_resources(requirements.sum_resources_with_volumes(workload), self._free[name])
+                    for name in allowed
+                ),
+                key=len,
+            )
             reason = f"no other agent has enough free {' and '.join(short_of)}"
             fix = "make room (`mesosctl nodes` shows what is in use), or add an agent"
         else:
@@ -281,20 +303,22 @@ class VolumePlanner:
             fix = "add an agent, or change the constraints"
         return Hindrance(app=workload.id, reason=reason, fix=fix)
 
-    def _rank(self, hostname: str) -> tuple[bool, float]:
+    def _rank_destination(self, hostname: str) -> tuple[bool, float]:
         """Return the sort key of an agent: the preferred one comes first, then those with the most free disk."""
         return hostname != self._preferred, -self._free[hostname].get("disk", 0)
 
-    def _count(self, app: str, site: VolumeSite | None, *, is_idle: bool) -> None:
+    def _record_existing_site(self, app: str, site: VolumeSite | None, *, is_idle: bool) -> None:
         """Record that an app already has volumes on another agent.
 
         The master reports reserved resources as free while no task uses them, so those of an idle site are subtracted
         here.
         """
         if site and site.host in self._agents:
-            self._take(app, site.host, requirements.reservation(self._workloads[app]) if is_idle else {})
+            self._record_placement(
+                app, site.host, requirements.sum_resources_with_volumes(self._workloads[app]) if is_idle else {}
+            )
 
-    def _take(self, app: str, hostname: str, needs: Mapping[str, float]) -> None:
+    def _record_placement(self, app: str, hostname: str, needs: Mapping[str, float]) -> None:
         """Record that an app has an instance on this agent, and subtract `needs` from the agent's free resources."""
         self._placed.setdefault(app, []).append(self._agents[hostname])
         if (free := self._free.get(hostname)) is not None:
@@ -302,7 +326,7 @@ class VolumePlanner:
                 free[name] = free.get(name, 0) - amount
 
 
-def _move(resident: Resident, origin: VolumeSite, to: str, *, is_copied: bool = False) -> VolumeMove:
+def _make_move(resident: Resident, origin: VolumeSite, to: str, *, is_copied: bool = False) -> VolumeMove:
     return VolumeMove(
         app=resident.app,
         instance=resident.id,

@@ -111,7 +111,7 @@ class Contents(msgspec.Struct, frozen=True):
 
 
 @contextmanager
-def writing(path: Path, contents: Contents, passphrase: Secret) -> Iterator[sealed.Writer]:
+def open_for_writing(path: Path, contents: Contents, passphrase: Secret) -> Iterator[sealed.Writer]:
     """Write a backup file atomically, readable only by its owner. Raises MesosctlError.
 
     The body of the `with` statement adds the volumes' streams to the writer. The file appears when it ends.

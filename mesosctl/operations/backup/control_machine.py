@@ -31,19 +31,25 @@ from mesosctl.engine.lock import LocalLock, owner
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import DeclaredCluster, folders
-from mesosctl.model.private_files import keep_copy, state_folder, write_private
-from mesosctl.model.record import folder_with_id, known_routes, likeliest_folder, parse_record, read_cached
+from mesosctl.model.private_files import keep_copy, lock_state_folder, write_private
+from mesosctl.model.record import (
+    find_folder_with_id,
+    find_likeliest_folder,
+    parse_record,
+    read_cached,
+    read_known_routes,
+)
 from mesosctl.model.report import new_run_id
 from mesosctl.model.secret_keys import format_keys, merge_keys, parse_keys
-from mesosctl.model.state import ClusterState, namesakes
+from mesosctl.model.state import ClusterState, list_folders_named
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
 from mesosctl.model.vault import Vault
 from mesosctl.operations.backup import personal_files, revisions
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data
 from mesosctl.operations.backup.revisions import Revision
 from mesosctl.security import users, vault, vault_merge
-from mesosctl.support.text import plural, some
-from mesosctl.tasks.ssh.keys import key_of
+from mesosctl.support.text import list_some, plural
+from mesosctl.tasks.ssh.keys import extract_key
 
 MAX_FILE = 1024 * 1024
 """The size limit in bytes for exporting a file that the inventory refers to. Secrets and keys are smaller."""
@@ -87,19 +93,24 @@ def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Dat
         cluster=cluster.name,
         made=time.time(),
         by=owner(),
-        inventory=_file(inventory),
-        files={str(path.relative_to(folder)): _file(path) for path in named(inventory, loaded).exported},
+        inventory=_read_backup_file(inventory),
+        files={
+            str(path.relative_to(folder)): _read_backup_file(path)
+            for path in classify_referenced_files(inventory, loaded).exported
+        },
         state={
-            path.name: _file(path) for path in _state_files(cluster) if not personal_files.is_borrowed_identity(path)
+            path.name: _read_backup_file(path)
+            for path in _list_exported_state_files(cluster)
+            if not personal_files.is_borrowed_identity(path)
         },
         data=data,
     )
 
-    notes = BackupFile(revisions.text(_revisions(contents)), contents.made)
+    notes = BackupFile(revisions.format_notes(_compute_revisions(contents)), contents.made)
     return replace(contents, state={**contents.state, REVISIONS: notes})
 
 
-def folder_for(contents: Contents, inventory: Path | None = None) -> ClusterState:
+def find_state_folder(contents: Contents, inventory: Path | None = None) -> ClusterState:
     """Return the state folder on this machine that belongs to the cluster of an export.
 
     Several clusters may have the same name, each with its own folder. If `inventory` describes a cluster of that name
@@ -112,40 +123,40 @@ def folder_for(contents: Contents, inventory: Path | None = None) -> ClusterStat
         if (
             cluster
             and cluster.name == name
-            and known_routes(ClusterState(cluster.state_dir)) & folders.routes(cluster.hosts)
+            and read_known_routes(ClusterState(cluster.state_dir)) & folders.collect_routes(cluster.hosts)
         ):
             return ClusterState(cluster.state_dir)
 
-    first_folder = namesakes(name)[0]
-    record = parse_record(_text(dict(contents.state), first_folder.record.name))
+    first_folder = list_folders_named(name)[0]
+    record = parse_record(_decode_file(dict(contents.state), first_folder.record.name))
     if not record:
-        servers = _text(dict(contents.state), first_folder.members.name).splitlines()
-        return likeliest_folder(name, set(servers), inventory or Path())
+        servers = _decode_file(dict(contents.state), first_folder.members.name).splitlines()
+        return find_likeliest_folder(name, set(servers), inventory or Path())
 
-    if matching_folder := folder_with_id(name, [record.id]):
+    if matching_folder := find_folder_with_id(name, [record.id]):
         return matching_folder
     # No folder has this cluster's id. If the first folder has another cluster's record, take an unused one. A folder
     # without a record may be this cluster's, from an earlier release. If it is not, the import will refuse it, because
     # its CA differs.
     if not read_cached(first_folder):
         return first_folder
-    return next(state for state in folders.further(name) if not known_routes(state))
+    return next(state for state in folders.generate_further_folders(name) if not read_known_routes(state))
 
 
-def remember(contents: Contents, inventory: Path | None = None) -> None:
+def record_revisions(contents: Contents, inventory: Path | None = None) -> None:
     """Store the revisions of the files that this machine has just exported or imported. Raises MesosctlError."""
-    state = folder_for(contents, inventory)
-    with state_folder(state):
-        noted = _noted(state)
+    state = find_state_folder(contents, inventory)
+    with lock_state_folder(state):
+        noted = _read_recorded_revisions(state)
         known = {name: revision for name, revision in noted.items() if revision.number}
-        write_private(state.revisions, revisions.text(known | _news(contents, noted)))
+        write_private(state.revisions, revisions.format_notes(known | _find_newer_revisions(contents, noted)))
 
 
 @contextmanager
-def locked(contents: Contents, inventory: Path) -> Iterator[None]:
+def lock_control_state(contents: Contents, inventory: Path) -> Iterator[None]:
     """Lock this machine's files of the cluster against other operations. Raises RefusedError if one is running."""
     placeholder = DeclaredCluster(
-        name=contents.cluster, hosts=(), path=inventory, state_dir=folder_for(contents, inventory).folder
+        name=contents.cluster, hosts=(), path=inventory, state_dir=find_state_folder(contents, inventory).folder
     )
     lock = LocalLock(placeholder, new_run_id(), "state import")
     try:
@@ -154,7 +165,7 @@ def locked(contents: Contents, inventory: Path) -> Iterator[None]:
         lock.release()
 
 
-def named(inventory: Path, loaded: Loaded) -> NamedFiles:
+def classify_referenced_files(inventory: Path, loaded: Loaded) -> NamedFiles:
     """Sort the existing files that the inventory refers to into exported, personal and other files."""
     folder = inventory.absolute().parent
     paths = sorted({Path(os.path.normpath(path)) for path in loaded.files if path.is_file()})
@@ -170,7 +181,7 @@ def named(inventory: Path, loaded: Loaded) -> NamedFiles:
     return files
 
 
-def withheld(contents: Contents, inventory: Path, accepted: Collection[str]) -> dict[str, Path]:
+def find_withheld_files(contents: Contents, inventory: Path, accepted: Collection[str]) -> dict[str, Path]:
     """Return the files of an export that an import will not write, as a mapping from their names to local paths.
 
     These are personal SSH keys, which releases up to 0.5.0 exported. The user can accept them, but even then no
@@ -187,37 +198,37 @@ def withheld(contents: Contents, inventory: Path, accepted: Collection[str]) -> 
     return files
 
 
-def absent(inventory: Path) -> list[Path]:
+def find_missing_files(inventory: Path) -> list[Path]:
     """Return the files that the inventory refers to but this machine lacks, such as tarballs too large to export."""
     loaded = read_bytes(inventory.read_bytes(), inventory, require_secrets=False)
     return [path for path in loaded.files if not os.path.exists(path)]
 
 
-def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str]:
+def describe_export(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str]:
     """Yield a line for each group of files that an export includes, and a "not …" line for each that it lacks."""
     yield f"the inventory {inventory}"
     if contents.files:
         yield f"files that it refers to: {', '.join(contents.files)}"
     keys = [name for name in contents.state if name.endswith("ed25519")]
-    folder = (loaded.cluster and loaded.cluster.state_dir) or folder_for(contents).folder
+    folder = (loaded.cluster and loaded.cluster.state_dir) or find_state_folder(contents).folder
     yield f"from {folder}: {len(keys)} keys, and {len(contents.state) - len(keys)} other files"
     if loaded.cluster and loaded.cluster.vault and not loaded.cluster.vault.signer:
         yield (
             "not the key of the certificate authority, which this machine lacks. On new hosts the cluster "
             "will be restored under a new authority"
         )
-    if names := user_names(contents):
-        yield f"{plural(len(names), 'user')}: {some(names, 'in all')}"
+    if names := list_user_names(contents):
+        yield f"{plural(len(names), 'user')}: {list_some(names, 'in all')}"
 
-    files = named(inventory, loaded)
-    state_files = _state_files(loaded.cluster) if loaded.cluster else []
+    files = classify_referenced_files(inventory, loaded)
+    state_files = _list_exported_state_files(loaded.cluster) if loaded.cluster else []
     if personal := [*files.personal, *filter(personal_files.is_borrowed_identity, state_files)]:
         yield f"not {', '.join(map(str, personal))}: files from ~/.ssh are personal"
     if files.others:
         yield f"not {', '.join(map(str, files.others))}: copy it yourself if it is needed elsewhere"
 
 
-def registry_names(contents: Contents) -> list[str]:
+def list_registry_names(contents: Contents) -> list[str]:
     """Return the Docker registries for which the exported inventory has credentials.
 
     The inventory is parsed as plain YAML, because the files that it refers to may not exist on this machine.
@@ -227,7 +238,7 @@ def registry_names(contents: Contents) -> list[str]:
     return []
 
 
-def user_names(contents: Contents) -> list[str]:
+def list_user_names(contents: Contents) -> list[str]:
     """Return the names of the active users in an export, or none if its list of users is missing or damaged."""
     with suppress(KeyError, ValueError):
         listed = parse_users(contents.state[ClusterState(Path()).users.name].content)
@@ -235,14 +246,14 @@ def user_names(contents: Contents) -> list[str]:
     return []
 
 
-def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ()) -> Iterator[ImportedFile]:
+def plan_import(contents: Contents, inventory: Path, accepted: Collection[str] = ()) -> Iterator[ImportedFile]:
     """Yield the files that must be written for this machine to have everything that an export has.
 
     `inventory` is the path at which the inventory is to be stored. `accepted` has the ids that the user gave to
     `--accept`. Raises RefusedError if this machine has another cluster's inventory or CA there, or if the export's
     files are damaged or come from a later release.
     """
-    if format_number := _text(dict(contents.state), ClusterState(Path()).format.name):
+    if format_number := _decode_file(dict(contents.state), ClusterState(Path()).format.name):
         raise RefusedError(
             f"the control machine's files are in format {format_number.strip()}, which this release does not support",
             fix=f"install the mesosctl of {contents.by}, or a newer one",
@@ -256,23 +267,23 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
             fix="choose another file with --inventory",
         )
 
-    state = folder_for(contents, inventory)
-    newer_files = _news(contents, _noted(state))
+    state = find_state_folder(contents, inventory)
+    newer_files = _find_newer_revisions(contents, _read_recorded_revisions(state))
     # An invalid inventory counts as damaged only if the state folder is intact, because damaged secrets there also make
     # the inventory invalid.
     is_damaged = bool(loaded and not loaded.cluster and not _is_damaged(state))
-    yield from _edited(
+    yield from _plan_edited_file(
         inventory, contents.inventory, "inventory", is_news=INVENTORY in newer_files, is_damaged=is_damaged
     )
 
-    folder, left_out = inventory.absolute().parent, withheld(contents, inventory, accepted)
+    folder, left_out = inventory.absolute().parent, find_withheld_files(contents, inventory, accepted)
     for name, file in contents.files.items():
         path = Path(os.path.normpath(folder / name))
         if path.is_relative_to(folder) and name not in left_out:
-            yield from _edited(path, file, "file of the inventory", is_news=f"./{name}" in newer_files)
+            yield from _plan_edited_file(path, file, "file of the inventory", is_news=f"./{name}" in newer_files)
 
-    yield from _vault_files(state, contents, may_replace=vault_merge.OTHER_AUTHORITY in accepted)
-    yield from _state(state, contents, has_newer_hosts=state.known_hosts.name in newer_files)
+    yield from _plan_vault_files(state, contents, may_replace=vault_merge.OTHER_AUTHORITY in accepted)
+    yield from _plan_state_files(state, contents, has_newer_hosts=state.known_hosts.name in newer_files)
 
 
 def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) -> None:
@@ -280,8 +291,8 @@ def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) ->
 
     Each file is replaced atomically, so an interrupted import can simply be run again.
     """
-    state = folder_for(contents, inventory)
-    with state_folder(state):
+    state = find_state_folder(contents, inventory)
+    with lock_state_folder(state):
         write_private(state.imported, f"{os.path.realpath(inventory)}\n")
         for change in files:
             # Remember that this operator's key belongs to the machine that exported it.
@@ -292,10 +303,10 @@ def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) ->
                 keep_copy(change.path, KEPT)
             write_private(change.path, change.file.content)
             os.utime(change.path, (change.file.modified, change.file.modified))
-    remember(contents, inventory)
+    record_revisions(contents, inventory)
 
 
-def kept(contents: Contents, inventory: Path, written: Collection[Path]) -> list[Path]:
+def find_kept_files(contents: Contents, inventory: Path, written: Collection[Path]) -> list[Path]:
     """Return the inventory and the files that it refers to, if they differ from the export but were not replaced.
 
     That happens when they are newer on this machine, or when git tracks them.
@@ -321,12 +332,12 @@ def is_in_git(path: Path) -> bool:
     return False
 
 
-def _state_files(cluster: DeclaredCluster) -> list[Path]:
+def _list_exported_state_files(cluster: DeclaredCluster) -> list[Path]:
     state = cluster.state_dir
-    return [path for path in sorted(state.iterdir()) if _is_kept(path)] if state.is_dir() else []
+    return [path for path in sorted(state.iterdir()) if _is_exported(path)] if state.is_dir() else []
 
 
-def _is_kept(path: Path) -> bool:
+def _is_exported(path: Path) -> bool:
     """Return whether an entry of the state folder belongs in an export.
 
     Locks, hidden and temporary files, kept copies, and folders with downloads are useless on another machine.
@@ -339,16 +350,16 @@ def _is_kept(path: Path) -> bool:
     )
 
 
-def _file(path: Path) -> BackupFile:
+def _read_backup_file(path: Path) -> BackupFile:
     return BackupFile(path.read_bytes(), path.stat().st_mtime)
 
 
-def _noted(state: ClusterState) -> dict[str, Revision]:
+def _read_recorded_revisions(state: ClusterState) -> dict[str, Revision]:
     """Return the revisions that this machine has recorded. Looking up an unknown file gives revision 0."""
-    return defaultdict(Revision, revisions.parse(_content(state.revisions)))
+    return defaultdict(Revision, revisions.parse(_read_if_exists(state.revisions)))
 
 
-def _news(contents: Contents, noted: dict[str, Revision]) -> dict[str, Revision]:
+def _find_newer_revisions(contents: Contents, noted: dict[str, Revision]) -> dict[str, Revision]:
     """Return the revisions in an export that this machine has not seen yet, by file name.
 
     An export without revision numbers counts as older than any revision that this machine has recorded.
@@ -356,22 +367,22 @@ def _news(contents: Contents, noted: dict[str, Revision]) -> dict[str, Revision]
     has_revision_numbers = REVISIONS in contents.state
 
     newer: dict[str, Revision] = {}
-    for name, revision in _revisions(contents).items():
+    for name, revision in _compute_revisions(contents).items():
         is_comparable = has_revision_numbers or not noted[name].number
         if is_comparable and revision.is_news_to(noted[name]):
             newer[name] = revision
     return newer
 
 
-def _revisions(contents: Contents) -> dict[str, Revision]:
+def _compute_revisions(contents: Contents) -> dict[str, Revision]:
     """Return the revisions of an export's inventory, of the files that it refers to, and of its known_hosts."""
     files = {INVENTORY: contents.inventory, **{f"./{name}": file for name, file in contents.files.items()}}
     files |= {name: file for name, file in contents.state.items() if name == ClusterState(Path()).known_hosts.name}
     notes = contents.state[REVISIONS].content if REVISIONS in contents.state else b""
-    return revisions.current(notes, {name: file.content for name, file in files.items()})
+    return revisions.compute_current(notes, {name: file.content for name, file in files.items()})
 
 
-def _edited(
+def _plan_edited_file(
     path: Path, file: BackupFile, what: str, *, is_news: bool, is_damaged: bool = False
 ) -> Iterator[ImportedFile]:
     """Yield the import of a file that people edit, if the local one is missing, older, damaged or empty.
@@ -388,10 +399,10 @@ def _edited(
     may_replace = is_news or is_damaged or not local_content
     if may_replace and local_content != file.content:
         how = "replaced" if is_news else "damaged, and replaced"
-        yield ImportedFile(path, file, _replaced(path, what, how), keeps=True)
+        yield ImportedFile(path, file, _describe_replacement(path, what, how), keeps=True)
 
 
-def _replaced(path: Path, what: str, how: str) -> str:
+def _describe_replacement(path: Path, what: str, how: str) -> str:
     return f"{what}: {how}; the current one will be kept as {path.name}{KEPT}"
 
 
@@ -405,14 +416,14 @@ def _is_damaged(state: ClusterState) -> bool:
     return False
 
 
-def _sound_vault(state: ClusterState) -> Vault | None:
+def _read_intact_vault(state: ClusterState) -> Vault | None:
     """Return this machine's vault, or None if it is missing or damaged."""
     with suppress(MesosctlError):
         return vault.read(state)
     return None
 
 
-def _vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) -> Iterator[ImportedFile]:
+def _plan_vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) -> Iterator[ImportedFile]:
     """Yield the imports of the vault, merged with this machine's, and of the files that are derived from it.
 
     Raises RefusedError if the export's vault is damaged, or if it has an unrelated CA and `may_replace` is false.
@@ -426,11 +437,11 @@ def _vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) 
         what = "the certificates and passwords in the file are damaged; nothing was changed"
         raise RefusedError(what, fix="import another file. If there is none: mesosctl recover secrets") from None
 
-    ours = _sound_vault(state)
-    merged = vault_merge.merged(ours, theirs, may_replace=may_replace) if ours else theirs
+    ours = _read_intact_vault(state)
+    merged = vault_merge.merge_vaults(ours, theirs, may_replace=may_replace) if ours else theirs
 
     what = "certificates and passwords"
-    for path, text in vault.files(state, merged).items():
+    for path, text in vault.render_vault_files(state, merged).items():
         # Copy the export's file as it is if possible, because a later release may have written more fields.
         is_theirs = path == state.secrets and merged == theirs
         file = contents.state[path.name] if is_theirs else BackupFile(text.encode(), time.time())
@@ -440,17 +451,22 @@ def _vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) 
             yield ImportedFile(path, file, f"{what}: replaced")
         elif path == state.secrets and merged != ours:
             yield ImportedFile(
-                path, file, _replaced(path, what, "replaced" if ours else "damaged, and replaced"), keeps=True
+                path,
+                file,
+                _describe_replacement(path, what, "replaced" if ours else "damaged, and replaced"),
+                keeps=True,
             )
 
 
-def _state(state: ClusterState, contents: Contents, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
+def _plan_state_files(state: ClusterState, contents: Contents, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
     """Yield the imports of everything in the state folder except the vault: first the SSH keys, then the other files.
 
     `has_newer_hosts` says whether the export's known_hosts is newer than this machine's.
     """
     theirs = dict(contents.state)
-    revoked = {key_of(line) for line in _merged_lines(state.replaced_keys, _text(theirs, state.replaced_keys.name))}
+    revoked = {
+        extract_key(line) for line in _merge_lines(state.replaced_keys, _decode_file(theirs, state.replaced_keys.name))
+    }
     if record := read_cached(state):
         revoked.update(record.revoked_keys)
 
@@ -462,30 +478,32 @@ def _state(state: ClusterState, contents: Contents, *, has_newer_hosts: bool) ->
         if private == state.operator_key and state.inventories.exists() and not private.exists():
             # This machine has reached the cluster without an operator's key, so it need not borrow a colleague's.
             continue
-        yield from _ssh_key(private, public, key_files, revoked, what)
+        yield from _plan_ssh_key(private, public, key_files, revoked, what)
 
     for name, file in theirs.items():
         if name not in (state.secrets.name, state.authorities.name, state.password.name, REVISIONS):
-            yield from _state_file(state, name, file, has_newer_hosts=has_newer_hosts)
+            yield from _plan_state_file(state, name, file, has_newer_hosts=has_newer_hosts)
 
 
-def _ssh_key(
+def _plan_ssh_key(
     private: Path, public: Path, key_files: dict[str, BackupFile], revoked: Collection[str], what: str
 ) -> Iterator[ImportedFile]:
     """Yield the export's files of one SSH key, if this machine's key is missing, damaged or revoked.
 
     `key_files` has those files by name. Nothing is yielded if the export's key has been revoked.
     """
-    local_key = key_of("\n".join(_lines(public)))
-    is_usable = private.name in key_files and key_of(_text(key_files, public.name).strip()) not in revoked
-    is_damaged = private.exists() and not _content(private).rstrip().endswith(b"PRIVATE KEY-----")
+    local_key = extract_key("\n".join(_read_lines(public)))
+    is_usable = private.name in key_files and extract_key(_decode_file(key_files, public.name).strip()) not in revoked
+    is_damaged = private.exists() and not _read_if_exists(private).rstrip().endswith(b"PRIVATE KEY-----")
     needs_key = not private.exists() or is_damaged or local_key in revoked
     if is_usable and needs_key:
         for name, file in sorted(key_files.items()):
             yield ImportedFile(private.parent / name, file, what, keeps=is_damaged and name == private.name)
 
 
-def _state_file(state: ClusterState, name: str, file: BackupFile, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
+def _plan_state_file(
+    state: ClusterState, name: str, file: BackupFile, *, has_newer_hosts: bool
+) -> Iterator[ImportedFile]:
     """Yield the import of one file of the state folder, if it adds anything.
 
     A missing file is copied. If both machines have the file, it is merged if it is of a known kind. Any other file
@@ -493,33 +511,33 @@ def _state_file(state: ClusterState, name: str, file: BackupFile, *, has_newer_h
     """
     path, text = state.folder / name, file.content.decode(errors="replace")
     if not path.exists():
-        yield ImportedFile(path, file, _described(name, text.splitlines()))
+        yield ImportedFile(path, file, _describe_addition(name, text.splitlines()))
     elif name == state.secret_keys.name:
-        yield from _secret_keys(path, file)
+        yield from _plan_secret_keys_file(path, file)
     elif name == state.users.name:
-        yield from _users(path, file)
+        yield from _plan_users_file(path, file)
     elif name == state.replaced_keys.name:
-        yield from _with_lines(path, _merged_lines(path, text))
+        yield from _plan_line_file(path, _merge_lines(path, text))
     elif name == state.audit.name:
-        yield from _with_lines(path, sorted(_merged_lines(path, text), key=_time))
+        yield from _plan_line_file(path, sorted(_merge_lines(path, text), key=_parse_audit_time))
     elif name == state.known_hosts.name:
-        yield from _with_lines(path, _known_hosts(path, file, is_newer=has_newer_hosts))
+        yield from _plan_line_file(path, _merge_known_hosts(path, file, is_newer=has_newer_hosts))
 
 
-def _merged_lines(path: Path, theirs: str) -> list[str]:
+def _merge_lines(path: Path, theirs: str) -> list[str]:
     """Return the lines of a local file, followed by the lines of `theirs` that it lacks."""
-    return list(_lines(path) | dict.fromkeys(theirs.splitlines()))
+    return list(_read_lines(path) | dict.fromkeys(theirs.splitlines()))
 
 
-def _with_lines(path: Path, lines: list[str]) -> Iterator[ImportedFile]:
+def _plan_line_file(path: Path, lines: list[str]) -> Iterator[ImportedFile]:
     """Yield an import that sets a file to `lines`, unless it has all of them. If it loses a line, a copy is kept."""
-    present = _lines(path)
+    present = _read_lines(path)
     if added := [line for line in lines if line not in present]:
         merged = BackupFile("".join(f"{line}\n" for line in lines).encode(), time.time())
-        yield ImportedFile(path, merged, _described(path.name, added), keeps=not set(present) <= set(lines))
+        yield ImportedFile(path, merged, _describe_addition(path.name, added), keeps=not set(present) <= set(lines))
 
 
-def _users(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
+def _plan_users_file(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
     """Yield the merged list of users, if it differs from this machine's. A damaged list counts as empty."""
     ours: Users = ()
     with suppress(ValueError):
@@ -529,7 +547,7 @@ def _users(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
             yield ImportedFile(path, BackupFile(format_users(merged).encode(), time.time()), "users: updated")
 
 
-def _secret_keys(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
+def _plan_secret_keys_file(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
     """Yield the merged keys that encrypt the apps' secrets, if the export has any that this machine lacks."""
     present = path.read_bytes()
     ours = parse_keys(present)
@@ -538,7 +556,7 @@ def _secret_keys(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
         yield ImportedFile(path, BackupFile(format_keys(merged).encode(), time.time()), what, keeps=is_damaged)
 
 
-def _described(name: str, added: list[str]) -> str:
+def _describe_addition(name: str, added: list[str]) -> str:
     """Return the user's description of what the state file `name` gains, such as "3 host keys"."""
     if name == ClusterState(Path()).secret_keys.name:
         return "keys of the apps' secrets: new"
@@ -559,42 +577,42 @@ def _described(name: str, added: list[str]) -> str:
     return f"{number} {singular if number == 1 else plural_form}"
 
 
-def _known_hosts(path: Path, file: BackupFile, *, is_newer: bool) -> list[str]:
+def _merge_known_hosts(path: Path, file: BackupFile, *, is_newer: bool) -> list[str]:
     """Return the lines of the local and the exported known_hosts. For a host that both have, the newer file wins.
 
     `is_newer` says whether the exported file is the newer one.
     """
-    mine, theirs = list(_lines(path)), file.content.decode(errors="replace").splitlines()
+    mine, theirs = list(_read_lines(path)), file.content.decode(errors="replace").splitlines()
     newer, older = (theirs, mine) if is_newer else (mine, theirs)
-    known = {name for line in newer for name in _names(line)}
-    return [*newer, *(line for line in older if line not in newer and known.isdisjoint(_names(line)))]
+    known = {name for line in newer for name in _parse_host_names(line)}
+    return [*newer, *(line for line in older if line not in newer and known.isdisjoint(_parse_host_names(line)))]
 
 
-def _names(line: str) -> list[str]:
+def _parse_host_names(line: str) -> list[str]:
     """Return the host names in a known_hosts line, or none for a comment or a line with a marker such as `@revoked`."""
     fields = line.split()
     return fields[0].split(",") if fields and not line.startswith(("#", "@")) else []
 
 
-def _content(path: Path) -> bytes:
+def _read_if_exists(path: Path) -> bytes:
     with suppress(FileNotFoundError):
         return path.read_bytes()
     return b""
 
 
-def _lines(path: Path) -> dict[str, None]:
+def _read_lines(path: Path) -> dict[str, None]:
     """Return the lines of a file as an ordered set, which is empty if the file does not exist."""
     with suppress(FileNotFoundError):
         return dict.fromkeys(path.read_text(encoding="utf-8", errors="replace").splitlines())
     return {}
 
 
-def _text(files: dict[str, BackupFile], name: str) -> str:
+def _decode_file(files: dict[str, BackupFile], name: str) -> str:
     """Return the text of one of an export's files, or "" if it has no such file."""
     return files[name].content.decode(errors="replace") if name in files else ""
 
 
-def _time(line: str) -> str:
+def _parse_audit_time(line: str) -> str:
     """Return the time of a line in the audit log for sorting, or "" if the line is damaged."""
     with suppress(ValueError, AttributeError):
         return str(json.loads(line).get("time", ""))

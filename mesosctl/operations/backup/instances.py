@@ -56,14 +56,14 @@ class Filling:
     """The saved instances that are filled even if their volumes still exist."""
 
 
-def hold_reason(made: float) -> str:
+def format_hold_reason(made: float) -> str:
     """Return the reason for the holds of a restore. `made` is the time of the backup, which identifies it."""
     return RESTORE + time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(made))
 
 
-def volumes(data: Data) -> Iterator[OwnedVolume]:
+def list_volumes(data: Data) -> Iterator[OwnedVolume]:
     """Yield the volumes of all instances that are not decommissioned. Only mesosctl's own Marathon is understood."""
-    for _, id, instance in trees.instances(data):
+    for _, id, instance in trees.iter_instances(data):
         if instance["goal"] != "Decommissioned" and _has_volumes(instance):
             for volume in instance["reservation"]["volumes"]:
                 yield OwnedVolume(
@@ -75,71 +75,71 @@ def volumes(data: Data) -> Iterator[OwnedVolume]:
                 )
 
 
-def hosts_by_app(data: Data) -> dict[str, list[str]]:
+def list_hosts_by_app(data: Data) -> dict[str, list[str]]:
     """Return, for each app, the agent hostname of every instance that should be running and is placed on an agent."""
     hosts: dict[str, list[str]] = {}
-    for _, _, instance in trees.instances(data):
+    for _, _, instance in trees.iter_instances(data):
         if instance["goal"] == "Running" and (host := (instance.get("agent") or {}).get("host")):
             hosts.setdefault(instance["app"][0], []).append(host)
     return hosts
 
 
-def omitted(contents: Contents) -> list[OwnedVolume]:
+def find_omitted_volumes(contents: Contents) -> list[OwnedVolume]:
     """Return the volumes that a backup's Marathon state lists, but whose data the backup does not include."""
     saved = {volume.id for volume in contents.volumes}
-    return [volume for volume in volumes(contents.data) if volume.id not in saved] if contents.data else []
+    return [volume for volume in list_volumes(contents.data) if volume.id not in saved] if contents.data else []
 
 
-def starting_empty(
+def find_instances_starting_empty(
     unsaved: Sequence[UnsavedInstance], restored: Data, present: Data, on_agents: trees.OnAgents
 ) -> list[UnsavedInstance]:
     """Return the instances that will start with empty volumes after a partial backup is restored.
 
     These are the `unsaved` ones whose volumes no longer exist in the cluster either.
     """
-    known = trees.agents(present)
+    known = trees.list_agent_ids(present)
     keeping = {
         id
-        for _, id, instance in trees.instances(restored)
-        if _has_volumes(instance) and trees.stays(instance, known, on_agents)
+        for _, id, instance in trees.iter_instances(restored)
+        if _has_volumes(instance) and trees.can_stay(instance, known, on_agents)
     }
     return [instance for instance in unsaved if instance.instance not in keeping]
 
 
-def unfilled(data: Data, reason: str = RESTORE) -> set[str]:
+def find_unfilled_instances(data: Data, reason: str = RESTORE) -> set[str]:
     """Return the ids of the instances that are on hold for the restore with this `reason`, or by default for any."""
-    return {id for _, id, instance in trees.instances(data) if _held_for(instance).startswith(reason)}
+    return {id for _, id, instance in trees.iter_instances(data) if _get_hold_reason(instance).startswith(reason)}
 
 
-def fitted(backup: Data, present: Data, on_agents: trees.OnAgents, filling: Filling) -> Data:
+def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, filling: Filling) -> Data:
     """Return the backup with its instances adapted to the present cluster.
 
     An instance that has got other volumes since the backup is pointed to those. An instance whose volumes are in the
     backup is put on hold for filling if its volumes are lost, were left unfilled by an earlier restore, or are to be
     replaced.
     """
-    is_same_framework = trees.framework_after(backup, present, on_agents) == trees.framework_id(present)
-    present_instances = {id: instance for _, id, instance in trees.instances(present)} if is_same_framework else {}
-    known_agents, nodes = trees.agents(present), dict(backup.marathon)
+    is_same_framework = trees.choose_framework_id(backup, present, on_agents) == trees.find_framework_id(present)
+    present_instances = {id: instance for _, id, instance in trees.iter_instances(present)} if is_same_framework else {}
+    known_agents, nodes = trees.list_agent_ids(present), dict(backup.marathon)
 
-    for path, id, stored in trees.instances(backup):
-        instance = _without(stored, *IN_PROGRESS)
+    for path, id, stored in trees.iter_instances(backup):
+        instance = _drop_fields(stored, *IN_PROGRESS)
         present_instance = present_instances.get(id, {})
         # Volumes that an interrupted restore left unfilled are of use only if this backup can fill them.
-        is_unfilled = _held_for(present_instance).startswith(RESTORE)
+        is_unfilled = _get_hold_reason(present_instance).startswith(RESTORE)
         is_usable = id in filling.saved or not is_unfilled
         if (
             _has_moved(instance, present_instance)
             and is_usable
-            and trees.stays(present_instance, known_agents, on_agents)
+            and trees.can_stay(present_instance, known_agents, on_agents)
         ):
-            instance = _at_present_place(instance, present_instance)
+            instance = _move_to_present_place(instance, present_instance)
 
-        is_lost = not trees.stays(instance, known_agents, on_agents)
+        is_lost = not trees.can_stay(instance, known_agents, on_agents)
         needs_filling = is_lost or is_unfilled or id in filling.replaced
         if id in filling.saved and needs_filling:
             instance = {
-                **(_unplaced(instance, present_instance) if is_lost else instance),
+                **(_strip_placement(instance, present_instance) if is_lost else instance),
                 "hold": {"reason": filling.reason},
             }
 
@@ -153,7 +153,7 @@ def _has_volumes(instance: Record) -> bool:
     return bool((instance.get("reservation") or {}).get("confirmed"))
 
 
-def _held_for(instance: Record) -> str:
+def _get_hold_reason(instance: Record) -> str:
     return str((instance.get("hold") or {}).get("reason", ""))
 
 
@@ -169,26 +169,26 @@ def _has_moved(instance: Record, present: Record) -> bool:
     )
 
 
-def _at_present_place(instance: Record, present: Record) -> Record:
+def _move_to_present_place(instance: Record, present: Record) -> Record:
     """Return the backup's instance with its present agent and volumes.
 
     Its present task is kept too, if it has the same version of the definition and the same goal as in the backup.
     """
     if (present["app"], present["goal"]) == (instance["app"], instance["goal"]):
-        return _without(present, *IN_PROGRESS)
-    return {**_unplaced(instance, present), **{field: present[field] for field in PLACE}}
+        return _drop_fields(present, *IN_PROGRESS)
+    return {**_strip_placement(instance, present), **{field: present[field] for field in PLACE}}
 
 
-def _unplaced(instance: Record, present: Record) -> Record:
+def _strip_placement(instance: Record, present: Record) -> Record:
     """Return the instance without its agent, volumes and tasks. Its incarnation is raised, so that task ids stay
     unique.
     """
     return {
-        **_without(instance, *PLACE, *TASKS),
+        **_drop_fields(instance, *PLACE, *TASKS),
         "condition": "Reserved" if instance["goal"] == "Stopped" else "Scheduled",
         "incarnation": max(instance["incarnation"], present.get("incarnation", 0)) + 1,
     }
 
 
-def _without(instance: Record, *fields: str) -> Record:
+def _drop_fields(instance: Record, *fields: str) -> Record:
     return {field: value for field, value in instance.items() if field not in fields}

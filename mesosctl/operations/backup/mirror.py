@@ -75,7 +75,7 @@ class Mirror:
         self._update(self._unread | self._changed)
         self._changed = self._take_changes()
 
-    def tree(self, root: str) -> Nodes:
+    def get_tree(self, root: str) -> Nodes:
         """Return the persistent nodes under `root`, by their paths relative to it, with parents before children."""
         return {path.removeprefix(root): node.content for path, node in self._walk(root)}
 
@@ -105,7 +105,7 @@ class Mirror:
         requests: list[Request] = [(get_acls, path) for path in paths if self._with_acls]
         requests += [(get_children, path) for path in paths if not _VALUE.fullmatch(path)]
         requests += [(get, path) for path in paths]
-        responses = dict(zip(requests, answers(requests, may_fail=(NoNodeError,)), strict=True))
+        responses = dict(zip(requests, send_requests(requests, may_fail=(NoNodeError,)), strict=True))
 
         nodes = {}
         for path in paths:
@@ -115,7 +115,7 @@ class Mirror:
             names = responses.get((get_children, path), ())
             # Another program's node may only look like a value, and have children after all.
             if stat.numChildren and _VALUE.fullmatch(path):
-                (names,) = answers([(get_children, path)], may_fail=(NoNodeError,))
+                (names,) = send_requests([(get_children, path)], may_fail=(NoNodeError,))
             acl_response = responses.get((get_acls, path), ((), None))
             # The node was created or deleted between the requests. Its parent's watch will report that.
             if names is None or acl_response is None:
@@ -127,12 +127,12 @@ class Mirror:
         return nodes
 
     def _get(self, path: str) -> Any:
-        return self._client.get_async(path, watch=self._notice)
+        return self._client.get_async(path, watch=self._on_watch_event)
 
     def _get_children(self, path: str) -> Any:
-        return self._client.get_children_async(path, watch=self._notice)
+        return self._client.get_children_async(path, watch=self._on_watch_event)
 
-    def _notice(self, event: WatchedEvent) -> None:
+    def _on_watch_event(self, event: WatchedEvent) -> None:
         self._events.append(event)
 
     def _take_changes(self) -> set[str]:
@@ -158,7 +158,7 @@ class Mirror:
         return {event.path for event in events}
 
 
-def answers(requests: Sequence[Request], *, may_fail: tuple[type[KazooException], ...] = ()) -> list[Any]:
+def send_requests(requests: Sequence[Request], *, may_fail: tuple[type[KazooException], ...] = ()) -> list[Any]:
     """Send the requests in batches, and return their results in order.
 
     A request that fails with one of the errors in `may_fail` has the result None. Raises ForeignError if ZooKeeper

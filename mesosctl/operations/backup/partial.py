@@ -15,8 +15,8 @@ from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.backup.contents import UnsavedInstance
 from mesosctl.operations.backup.saving import BackupWritten
-from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, finish_restore
-from mesosctl.support.text import host_list, some
+from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, advise_finishing_restore
+from mesosctl.support.text import host_list, list_some
 
 
 class Gap(StrEnum):
@@ -72,7 +72,7 @@ def build_error(file: Path, written: BackupWritten, cause: MesosctlError | None)
     """
     unsaved = written.contents.unsaved
     saved_apps = sorted({volume.app for volume in written.contents.volumes})
-    volumes = f"the volumes of {some(saved_apps, 'in all')}" if saved_apps else "no volume"
+    volumes = f"the volumes of {list_some(saved_apps, 'in all')}" if saved_apps else "no volume"
 
     lines = [cause.what] if cause else []
     lines.append(f"{file} is {'a partial backup' if unsaved else 'complete'}. It has all definitions, and {volumes}")
@@ -87,15 +87,15 @@ def build_error(file: Path, written: BackupWritten, cause: MesosctlError | None)
 def _advise(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
     """Yield a piece of advice for each kind of gap among the unsaved instances."""
 
-    def having(gap: Gap) -> list[UnsavedInstance]:
+    def select_by_gap(gap: Gap) -> list[UnsavedInstance]:
         return [instance for instance in unsaved if instance.reason == gap]
 
-    if unavailable := having(Gap.UNAVAILABLE):
+    if unavailable := select_by_gap(Gap.UNAVAILABLE):
         hosts = host_list(sorted({instance.host for instance in unavailable}), 60)
         yield f"`mesosctl doctor` says what is wrong with {hosts}; then run this again"
-    if having(Gap.NOT_STOPPED):
+    if select_by_gap(Gap.NOT_STOPPED):
         yield "if an app does not belong to the same database as a missing one, add --volume APP to stop and save it"
-    if having(Gap.CUT_SHORT):
+    if select_by_gap(Gap.CUT_SHORT):
         yield "once it works, run this again"
-    if held := having(Gap.BEING_RESTORED):
-        yield finish_restore(held[0].app)
+    if held := select_by_gap(Gap.BEING_RESTORED):
+        yield advise_finishing_restore(held[0].app)

@@ -28,9 +28,9 @@ def is_personal(path: Path) -> bool:
     """
     if is_in_own_folder(path):
         return True
-    key = _key_in(path)
+    key = _read_private_key(path)
     is_in_ssh_folder = FOLDER in (*path.parts, *Path(os.path.realpath(path)).parts)
-    return bool(key) and (is_in_ssh_folder or key in map(_key_in, _own_files()))
+    return bool(key) and (is_in_ssh_folder or key in map(_read_private_key, _list_own_ssh_files()))
 
 
 def is_borrowed_identity(path: Path) -> bool:
@@ -40,20 +40,20 @@ def is_borrowed_identity(path: Path) -> bool:
     harmless, and do not count: a master has the cluster's nodes' key in its ~/.ssh, and users put a link to the
     cluster's operator's key there.
     """
-    key = _key_in(path)
+    key = _read_private_key(path)
     if not key:
         return False
     if path.is_symlink() and _is_below_own_folder(path):
         return True
 
-    others = (file for file in _own_files() if os.path.realpath(file) != os.path.realpath(path))
+    others = (file for file in _list_own_ssh_files() if os.path.realpath(file) != os.path.realpath(path))
     identities = (file for file in others if file.name.startswith("id_") and file.name != PurePath(NODE_KEY).name)
-    return key in map(_key_in, identities)
+    return key in map(_read_private_key, identities)
 
 
 def is_in_own_folder(path: Path) -> bool:
     """Return whether a path leads into the user's ~/.ssh, or to a file that has a link there."""
-    return _is_below_own_folder(path) or (path.exists() and any(map(path.samefile, _own_files())))
+    return _is_below_own_folder(path) or (path.exists() and any(map(path.samefile, _list_own_ssh_files())))
 
 
 def is_exported_key(name: str, content: bytes) -> bool:
@@ -63,10 +63,10 @@ def is_exported_key(name: str, content: bytes) -> bool:
 
 def _is_below_own_folder(path: Path) -> bool:
     real = Path(os.path.realpath(path))
-    return any(real.is_relative_to(folder) for folder in _own_folders())
+    return any(real.is_relative_to(folder) for folder in _list_own_ssh_folders())
 
 
-def _own_folders() -> set[Path]:
+def _list_own_ssh_folders() -> set[Path]:
     """Return every folder that may be the user's ~/.ssh.
 
     There can be several. OpenSSH takes the home directory from the user database and not from $HOME, and under sudo
@@ -80,10 +80,10 @@ def _own_folders() -> set[Path]:
     return {Path(os.path.realpath(Path(home, FOLDER))) for home in homes}
 
 
-def _own_files() -> Iterator[Path]:
+def _list_own_ssh_files() -> Iterator[Path]:
     """Yield all files in the user's ~/.ssh. Links to folders are followed, unless they lead back up or in a circle."""
     seen: set[str] = set()
-    for own_folder in _own_folders():
+    for own_folder in _list_own_ssh_folders():
         for folder, subfolders, names in os.walk(own_folder, followlinks=True):
             real = os.path.realpath(folder)
             leads_back = real in seen or (real != str(own_folder) and own_folder.is_relative_to(real))
@@ -94,7 +94,7 @@ def _own_files() -> Iterator[Path]:
                 yield from (Path(folder, name) for name in names if os.path.isfile(Path(folder, name)))
 
 
-def _key_in(path: Path) -> bytes:
+def _read_private_key(path: Path) -> bytes:
     """Return the private key in a file with all white space removed, or b"" if the file has none or is unreadable."""
     with suppress(OSError):
         if path.stat().st_size <= MAX_KEY and _is_key(content := path.read_bytes()):

@@ -21,7 +21,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.backup import contents, sealed, trees
 from mesosctl.operations.backup.contents import Contents
 from mesosctl.security import vault
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 
 SUFFIX = ".kept-"
 
@@ -41,7 +41,7 @@ def write_over(
 
     `add_volumes` is called to append the data of volumes.
     """
-    with contents.writing(path, new, passphrase) as writer:
+    with contents.open_for_writing(path, new, passphrase) as writer:
         add_volumes(writer)
         return _keep_if_needed(path, new, passphrase)
 
@@ -50,10 +50,10 @@ def _keep_if_needed(path: Path, new: Contents, passphrase: Secret) -> KeptBackup
     """Give the existing file another name just before `new` replaces it, unless nothing would be lost. Raises
     OSError.
     """
-    if not path.exists() or not (reason := _why_needed(path, new, passphrase)):
+    if not path.exists() or not (reason := _explain_why_to_keep(path, new, passphrase)):
         return None
 
-    kept = next(name for name in _names(path) if not name.exists())
+    kept = next(name for name in _generate_kept_names(path) if not name.exists())
     try:
         # With a hard link, `path` still exists if writing the new file fails at the last moment.
         kept.hardlink_to(path.resolve())
@@ -62,19 +62,19 @@ def _keep_if_needed(path: Path, new: Contents, passphrase: Secret) -> KeptBackup
     return KeptBackup(kept, reason)
 
 
-def kept_beside(path: Path) -> list[Path]:
+def list_kept_backups(path: Path) -> list[Path]:
     """Return the earlier backups that were kept when `path` was overwritten, oldest first."""
     return sorted(path.parent.glob(f"{glob.escape(path.name)}{SUFFIX}*"))
 
 
-def _names(path: Path) -> Iterator[Path]:
+def _generate_kept_names(path: Path) -> Iterator[Path]:
     """Yield possible names for keeping the file: one with its modification time, and then numbered variants of that."""
     name = path.name + SUFFIX + time.strftime("%Y%m%d-%H%M%S", time.localtime(path.stat().st_mtime))
     yield path.with_name(name)
     yield from (path.with_name(f"{name}.{number}") for number in itertools.count(2))
 
 
-def _why_needed(path: Path, new: Contents, passphrase: Secret) -> str:
+def _explain_why_to_keep(path: Path, new: Contents, passphrase: Secret) -> str:
     """Return why the backup at `path` must be kept, or "" if `new` can replace it.
 
     The text lists everything that the new backup lacks, because the operator relies on it when deleting kept files.
@@ -88,22 +88,22 @@ def _why_needed(path: Path, new: Contents, passphrase: Secret) -> str:
 
     # Compare names, not numbers: an app that was started to test the new hosts does not replace the lost apps. A kind
     # counts as missing if the new backup has none of the old names.
-    before, after = _valuables(old), _valuables(new)
+    before, after = _list_valuable_names(old), _list_valuable_names(new)
     missing = [kind for kind, names in before.items() if names and names.isdisjoint(after[kind])]
 
     # Every single volume counts. Compare ids, because an app that was created again has the same name but an empty
     # volume.
     saved = {volume.id for volume in new.volumes}
     if apps := sorted({volume.app for volume in old.volumes if volume.id not in saved}):
-        missing.append(f"volume data for {some(apps, 'in all')}")
+        missing.append(f"volume data for {list_some(apps, 'in all')}")
     return f"the new one lacks its {' and its '.join(missing)}" if missing else ""
 
 
-def _valuables(backup: Contents) -> dict[str, set[str]]:
+def _list_valuable_names(backup: Contents) -> dict[str, set[str]]:
     """Return the names of a backup's apps and jobs by kind, and the cluster's name if the backup has the CA's key."""
     return {
-        "apps": set(trees.apps(backup.data)) if backup.data else set(),
-        "jobs": set(trees.jobs(backup.data)) if backup.data else set(),
+        "apps": set(trees.list_app_versions(backup.data)) if backup.data else set(),
+        "jobs": set(trees.list_jobs(backup.data)) if backup.data else set(),
         "authority's key": {backup.cluster} if _has_authority_key(backup) else set(),
     }
 

@@ -17,7 +17,7 @@ from mesosctl.operations.base import PlannedRun
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.parts import services
 from mesosctl.resources.types import Directory, File, Resource
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks import Stage
 from mesosctl.tasks.zookeeper import configuration
 
@@ -27,27 +27,27 @@ DECISIVE = {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON}
 """The roles of the hosts that a recovery cannot do without."""
 
 
-def stop(*names: str) -> list[Step]:
+def make_stop_steps(*names: str) -> list[Step]:
     """Return the steps that stop the services with these names. Tasks keep running."""
-    return [step for step in services.stop_steps() if step.stage.name in names]
+    return [step for step in services.make_stop_steps() if step.stage.name in names]
 
 
-def stop_clients() -> list[Step]:
+def make_client_stop_steps() -> list[Step]:
     """Return the steps that stop ZooKeeper's clients: Marathon, the agents and the masters.
 
     A ZooKeeper that has lost data refuses any client that has seen later transactions, until that client restarts.
     """
-    return stop("marathon", "mesos-agent", "mesos-master")
+    return make_stop_steps("marathon", "mesos-agent", "mesos-master")
 
 
-def start(context: ClusterReader) -> PlannedRun:
+def plan_start(context: ClusterReader) -> PlannedRun:
     """Return the run that starts all services. If ZooKeeper has lost all its data, the run accepts that loss."""
-    return PlannedRun(context.accepting(*_list_losses_to_accept(context)), services.start_steps())
+    return PlannedRun(context.accepting(*_list_losses_to_accept(context)), services.make_start_steps())
 
 
 def _list_losses_to_accept(context: ClusterReader) -> list[str]:
     """Return the id of the refusal about lost ZooKeeper data if that refusal applies, so that it can be overridden."""
-    return [disasters.LOST_DATA] if disasters.lost_data(context.cluster, context.facts) else []
+    return [disasters.LOST_DATA] if disasters.detect_lost_data(context.cluster, context.facts) else []
 
 
 def start_zookeeper(context: ClusterWriter, otherwise: str) -> ClusterWriter:
@@ -56,12 +56,12 @@ def start_zookeeper(context: ClusterWriter, otherwise: str) -> ClusterWriter:
     `otherwise` is the advice that the user gets if it fails.
     """
     context = context.accepting(*_list_losses_to_accept(context))
-    directories = Step(Stage("directories", "ZooKeeper's directories", ()), _lost_with_data)
-    run_steps(context, [directories, services.start_steps()[0]], otherwise)
+    directories = Step(Stage("directories", "ZooKeeper's directories", ()), _list_data_dir_resources)
+    run_steps(context, [directories, services.make_start_steps()[0]], otherwise)
     return context
 
 
-def _lost_with_data(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_data_dir_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that a ZooKeeper server loses together with its data: its directories and `myid`.
 
     The rest of its configuration is left to `bootstrap`.
@@ -84,4 +84,4 @@ def run_steps(context: ClusterWriter, steps: Sequence[Step], otherwise: str) -> 
     server_reports = {name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & DECISIVE}
     raise_if_failed(replace(report, hosts=server_reports), otherwise)
     if report.failures:
-        context.events.warn(f"Continuing without {some(list(report.failures), 'hosts')}, where only agents run")
+        context.events.warn(f"Continuing without {list_some(list(report.failures), 'hosts')}, where only agents run")

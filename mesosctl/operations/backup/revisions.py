@@ -19,7 +19,7 @@ class Revision(NamedTuple):
     number: int = 0
     digest: str = ""
 
-    def of(self, content: bytes) -> Revision:
+    def advance_to(self, content: bytes) -> Revision:
         """Return the revision for a file's current `content`: this one if it is unchanged, and otherwise the next."""
         digest = hashlib.sha256(content).hexdigest()
         return self if digest == self.digest else Revision(self.number + 1, digest)
@@ -37,11 +37,11 @@ def parse(notes: bytes) -> dict[str, Revision]:
         return {}
 
 
-def current(notes: bytes, files: Mapping[str, bytes]) -> dict[str, Revision]:
+def compute_current(notes: bytes, files: Mapping[str, bytes]) -> dict[str, Revision]:
     """Return the current revision of each file, which may have been edited since the notes were written."""
     noted = parse(notes)
-    return {name: noted.get(name, Revision()).of(content) for name, content in files.items()}
+    return {name: noted.get(name, Revision()).advance_to(content) for name, content in files.items()}
 
 
-def text(revisions: Mapping[str, Revision]) -> bytes:
+def format_notes(revisions: Mapping[str, Revision]) -> bytes:
     return json.dumps(revisions, indent=1).encode()

@@ -22,7 +22,7 @@ from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.operations.backup.volumes import is_selected
 from mesosctl.shared.marathon_model import App, Pod, RunSpec, app_json, pod_json
 from mesosctl.shared.marathon_model.stated_strategy import states_strategy
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 
 GROUP = "group:"
 
@@ -85,64 +85,68 @@ def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str
     `volumes` are the backup's saved volumes. Raises RefusedError if the backup is damaged or comes from Apache's
     Marathon, or if a selected id matches nothing.
     """
-    ids = sorted(trees.apps(data))
+    ids = sorted(trees.list_app_versions(data))
     if ids and trees.REGISTRY not in data.marathon:
         raise RefusedError(
             "the backup is from Apache's Marathon, whose state can only be restored as a whole; nothing was changed",
             fix="use `mesosctl app apply` and `mesosctl volume import`, or leave out --app",
         )
-    if damage := trees.damage(data):
-        raise _damaged(damage)
+    if damage := trees.find_damage(data):
+        raise _make_damage_error(damage)
     for name in selection:
         if not any(is_selected(id, [name]) for id in ids):
-            known = f"it has {some(ids, 'in all')}" if ids else None
+            known = f"it has {list_some(ids, 'in all')}" if ids else None
             raise RefusedError(f"the backup has no app or pod {absolute(name)}, and none in such a group", fix=known)
 
-    records, saved_ids = trees.records(data), {volume.id for volume in volumes}
-    without_data = {volume.app for volume in instances.volumes(data) if volume.id not in saved_ids}
+    records, saved_ids = trees.decode_records(data), {volume.id for volume in volumes}
+    without_data = {volume.app for volume in instances.list_volumes(data) if volume.id not in saved_ids}
     return [
-        SavedApp(spec=_spec(records, id), instances=_instances(records, volumes, id), lacks_data=id in without_data)
+        SavedApp(
+            spec=_load_definition(records, id),
+            instances=_list_saved_instances(records, volumes, id),
+            lacks_data=id in without_data,
+        )
         for id in ids
         if is_selected(id, selection)
     ]
 
 
-def groups(data: Data, selection: Collection[str]) -> Iterator[Spec]:
+def list_groups(data: Data, selection: Collection[str]) -> Iterator[Spec]:
     """Yield the definitions of the selected groups, with their dependencies but without members, parents first."""
-    for key, record in sorted(trees.records(data).items()):
+    for key, record in sorted(trees.decode_records(data).items()):
         id = key.removeprefix(GROUP)
         if key.startswith(GROUP) and id != "/" and is_selected(id, selection):
             yield {"id": id, "groups": [], "dependencies": list(record.get("dependencies", ()))}
 
 
-def with_only(data: Data, kept: Collection[RunSpec]) -> Data:
+def keep_only_definitions(data: Data, kept: Collection[RunSpec]) -> Data:
     """Return a copy of the backup's data that contains only the `kept` definitions, instead of its own versions of
     them.
     """
-    records = trees.records(data)
+    records = trees.decode_records(data)
     changes: dict[str, Any] = dict.fromkeys(records)
     for spec in kept:
-        key = _key(records, spec.id)
+        key = _find_record_key(records, spec.id)
         changes |= {key: records[key], f"{key}@{records[key]}": msgspec.to_builtins(spec)}
     return Data(mesos={}, marathon=trees.with_records(data, changes))
 
 
-def _key(records: Mapping[str, Any], id: str) -> str:
+def _find_record_key(records: Mapping[str, Any], id: str) -> str:
     """Return the key of the record that holds the current version of an app or pod."""
     return f"app:{id}" if f"app:{id}" in records else f"pod:{id}"
 
 
-def _spec(records: Mapping[str, Any], id: str) -> RunSpec:
+def _load_definition(records: Mapping[str, Any], id: str) -> RunSpec:
     """Return the current definition of an app or pod. Raises RefusedError if its record is invalid."""
-    key = _key(records, id)
+    key = _find_record_key(records, id)
     record = records[f"{key}@{records[key]}"]
     try:
         return msgspec.convert(record, App) if key.startswith("app:") else msgspec.convert(record, Pod)
     except msgspec.ValidationError as error:
-        raise _damaged(f"the definition of {id} cannot be read ({error})") from None
+        raise _make_damage_error(f"the definition of {id} cannot be read ({error})") from None
 
 
-def _instances(records: Mapping[str, Any], volumes: Sequence[SavedVolume], app: str) -> list[SavedInstance]:
+def _list_saved_instances(records: Mapping[str, Any], volumes: Sequence[SavedVolume], app: str) -> list[SavedInstance]:
     """Return the instances of an app whose volumes were saved, with the running ones first."""
     ids = (volume.instance for volume in volumes if volume.app == app)
     stored = {id: records.get(trees.INSTANCE + id, {}) for id in ids}
@@ -163,5 +167,5 @@ def _instances(records: Mapping[str, Any], volumes: Sequence[SavedVolume], app: 
     return sorted(saved, key=lambda instance: (instance.is_suspended, instance.hostname, instance.id))
 
 
-def _damaged(what: str) -> RefusedError:
+def _make_damage_error(what: str) -> RefusedError:
     return RefusedError(f"the backup is damaged: {what}; nothing was changed", fix="restore another one")

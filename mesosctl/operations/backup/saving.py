@@ -13,7 +13,7 @@ from pathlib import Path
 
 from mesosctl.clients.endpoints import require_vault
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inspection.disasters import lost_data
+from mesosctl.inspection.disasters import detect_lost_data
 from mesosctl.inventory.load import read
 from mesosctl.model import DeclaredCluster, Secret
 from mesosctl.operations.backup import control_machine, instances, previous, sealed, secret_keys, trees, znodes
@@ -70,7 +70,7 @@ def record_written(
     file: Path, contents: Contents, kept: previous.KeptBackup | None, pauses: Sequence[Pause] = ()
 ) -> BackupWritten:
     """Record on this machine which revisions of its files were exported, and return the outcome."""
-    control_machine.remember(contents)
+    control_machine.record_revisions(contents)
     return BackupWritten(contents=contents, size=file.stat().st_size, kept=kept, pauses=pauses)
 
 
@@ -89,7 +89,7 @@ def collect(
         contents = control_machine.collect(inventory, loaded, cluster or loaded.cluster, data)
     except OSError as error:
         raise MesosctlError(f"cannot be read: {error.strerror}", where=error.filename) from None
-    return contents, list(control_machine.summary(contents, inventory, loaded))
+    return contents, list(control_machine.describe_export(contents, inventory, loaded))
 
 
 def check_target(file: Path) -> bool:
@@ -107,26 +107,26 @@ def check_target(file: Path) -> bool:
     return True
 
 
-def cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
+def fetch_cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
     """Return the cluster's data from ZooKeeper, and update this machine's users and secret keys from the cluster.
 
     Raises RefusedError if a restore is unfinished, or if ZooKeeper has lost its data.
     """
     require_vault(context.cluster)
-    with znodes.connected(context.cluster) as zookeeper:
-        data = trees.read(zookeeper, context.cluster)
+    with znodes.open_zookeeper(context.cluster) as zookeeper:
+        data = trees.read_all(zookeeper, context.cluster)
 
-    if trees.interrupted(data) is not None or instances.unfilled(data):
+    if trees.find_interrupted_restore(data) is not None or instances.find_unfilled_instances(data):
         raise RefusedError("a restore of this cluster was interrupted", fix="finish it first: mesosctl restore FILE")
     # A cluster without apps may have lost its data, and must then not be backed up as if it were empty.
-    if not trees.apps(data):
+    if not trees.list_app_versions(data):
         with replace(context, action="backup").open_run() as run:
             run.gather()
-        if loss := lost_data(context.cluster, run.facts):
+        if loss := detect_lost_data(context.cluster, run.facts):
             refuse([loss])
 
     # Another control machine may have changed the users.
     if not dry_run:
-        users.keep(replace(context.cluster, users=fetch_current_users(context)))
+        users.store_users(replace(context.cluster, users=fetch_current_users(context)))
         secret_keys.fetch(context, data)
     return data

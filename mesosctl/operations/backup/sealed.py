@@ -73,7 +73,7 @@ class Writer:
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
         salt = os.urandom(16)
-        key, check = _keys(passphrase, salt)
+        key, check = _derive_keys(passphrase, salt)
         self._file = file
         self._cipher = AESGCM(key)
         self._passphrase = passphrase
@@ -90,7 +90,7 @@ class Writer:
         pieces = (memoryview(chunk)[at : at + FRAME] for chunk in chunks for at in range(0, len(chunk), FRAME))
         for number, piece in enumerate(itertools.chain(pieces, [memoryview(b"")])):
             self._file.write(FRAME_SIZE.pack(len(piece)))
-            self._file.write(self._cipher.encrypt(_nonce(stream, number), piece, None))
+            self._file.write(self._cipher.encrypt(_make_nonce(stream, number), piece, None))
 
     def read_back(self) -> Streams:
         """Open the streams that have been added so far. They can be read until the file is closed."""
@@ -108,41 +108,41 @@ class Streams:
         self._path = path
         self._starts: list[int] = []
         self._sizes: list[int] = []
-        with _opened(path) as file:
-            _, head = _head(file.readline(MAX_HEAD), path)
-            self._cipher = AESGCM(_keys(passphrase, head.salt)[0])
+        with _open_for_reading(path) as file:
+            _, head = _parse_head(file.readline(MAX_HEAD), path)
+            self._cipher = AESGCM(_derive_keys(passphrase, head.salt)[0])
             file.seek(head.size, os.SEEK_CUR)
             for stream in range(count):
                 self._starts.append(file.tell())
-                self._sizes.append(sum(map(len, self._frames(file, stream))))
+                self._sizes.append(sum(map(len, self._decrypt_frames(file, stream))))
             if file.read(1):
-                raise _changed(path)
+                raise _make_damage_error(path)
 
     def size(self, stream: int) -> int:
         return self._sizes[stream]
 
     def read(self, stream: int) -> Generator[bytes, None, None]:
-        with _opened(self._path) as file:
+        with _open_for_reading(self._path) as file:
             file.seek(self._starts[stream])
-            yield from self._frames(file, stream)
+            yield from self._decrypt_frames(file, stream)
 
-    def _frames(self, file: BinaryIO, stream: int) -> Iterator[bytes]:
+    def _decrypt_frames(self, file: BinaryIO, stream: int) -> Iterator[bytes]:
         """Yield the decrypted frames of the stream that starts at the file's current position."""
         from cryptography.exceptions import InvalidTag
 
         for number in itertools.count():
-            (size,) = FRAME_SIZE.unpack(self._exactly(file, FRAME_SIZE.size))
+            (size,) = FRAME_SIZE.unpack(self._read_exactly(file, FRAME_SIZE.size))
             if size > FRAME:
-                raise _changed(self._path)
+                raise _make_damage_error(self._path)
             try:
-                piece = self._cipher.decrypt(_nonce(stream, number), self._exactly(file, size + TAG), None)
+                piece = self._cipher.decrypt(_make_nonce(stream, number), self._read_exactly(file, size + TAG), None)
             except InvalidTag:
-                raise _changed(self._path) from None
+                raise _make_damage_error(self._path) from None
             if not piece:
                 return
             yield piece
 
-    def _exactly(self, file: BinaryIO, size: int) -> bytes:
+    def _read_exactly(self, file: BinaryIO, size: int) -> bytes:
         data = file.read(size)
         if len(data) < size:
             raise RefusedError("the file was truncated: it lacks data of volumes", where=str(self._path), fix=COPY)
@@ -154,8 +154,8 @@ def read(path: Path) -> bytes:
 
     Only what needs no passphrase is checked: the header and the size. Raises RefusedError.
     """
-    with _opened(path) as file:
-        head_line, head = _head(file.readline(MAX_HEAD), path)
+    with _open_for_reading(path) as file:
+        head_line, head = _parse_head(file.readline(MAX_HEAD), path)
         content = bytearray()
         # The size may be damaged, so no more is allocated than the file has.
         while len(content) < head.size and (piece := file.read(min(FRAME, head.size - len(content)))):
@@ -178,8 +178,8 @@ def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-    head_line, head = _head(data, path)
-    key, check = _keys(passphrase, head.salt)
+    head_line, head = _parse_head(data, path)
+    key, check = _derive_keys(passphrase, head.salt)
     if not hmac.compare_digest(check, head.check):
         raise RefusedError(
             "the passphrase is wrong",
@@ -190,11 +190,11 @@ def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
     try:
         return AESGCM(key).decrypt(NONCE, memoryview(data)[len(head_line) :], head_line)
     except InvalidTag:
-        raise _changed(path) from None
+        raise _make_damage_error(path) from None
 
 
 @contextmanager
-def _opened(path: Path) -> Iterator[BinaryIO]:
+def _open_for_reading(path: Path) -> Iterator[BinaryIO]:
     try:
         with path.open("rb") as file:
             yield file
@@ -202,15 +202,15 @@ def _opened(path: Path) -> Iterator[BinaryIO]:
         raise RefusedError(f"cannot be read: {error.strerror}", where=str(path)) from None
 
 
-def _changed(path: Path) -> RefusedError:
+def _make_damage_error(path: Path) -> RefusedError:
     return RefusedError("the file was changed or damaged after it was written", where=str(path), fix=COPY)
 
 
-def _nonce(stream: int, frame: int) -> bytes:
+def _make_nonce(stream: int, frame: int) -> bytes:
     return struct.pack(">IQ", stream + 1, frame)
 
 
-def _head(data: bytes, path: Path) -> tuple[bytes, Head]:
+def _parse_head(data: bytes, path: Path) -> tuple[bytes, Head]:
     """Return the header line at the start of `data`, both as raw bytes with its newline and decoded.
 
     Raises RefusedError if the line is missing or invalid, or if the format is unknown.
@@ -241,7 +241,7 @@ def _head(data: bytes, path: Path) -> tuple[bytes, Head]:
     return line + newline, head
 
 
-def _keys(passphrase: Secret, salt: bytes) -> tuple[bytes, bytes]:
+def _derive_keys(passphrase: Secret, salt: bytes) -> tuple[bytes, bytes]:
     """Return the encryption key, and the HMAC that tells whether the passphrase is right."""
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 

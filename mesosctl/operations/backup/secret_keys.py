@@ -28,7 +28,7 @@ def fetch(context: ClusterReader, data: Data) -> None:
     Prints a warning if the cluster has secrets but no key is found. Raises MesosctlError.
     """
     marathons = context.cluster.with_role(Role.MARATHON)
-    if not (marathons and trees.secrets(data)):
+    if not (marathons and trees.list_secrets(data)):
         return
 
     with context.on(*marathons).open_run() as run:
@@ -40,14 +40,14 @@ def fetch(context: ClusterReader, data: Data) -> None:
         )
 
 
-def of(contents: Contents) -> SecretKeys:
+def extract_keys(contents: Contents) -> SecretKeys:
     """Return the keys that a backup contains, if any."""
     return parse_keys(contents.state[FILE].content) if FILE in contents.state else ()
 
 
 def check(cluster: Cluster, data: Data) -> None:
     """Raise RefusedError if the backup has secrets but the cluster has them turned off, so apps could not get them."""
-    if trees.secrets(data) and not are_used(cluster) and "secret_keys" not in cluster.marathon.flags:
+    if trees.list_secrets(data) and not are_used(cluster) and "secret_keys" not in cluster.marathon.flags:
         raise RefusedError(
             "the backup has secrets, which are turned off in this cluster; nothing was changed",
             fix="set marathon.secrets to true in the inventory, run mesosctl bootstrap, and then run this again",
@@ -57,5 +57,5 @@ def check(cluster: Cluster, data: Data) -> None:
 def install(context: ClusterWriter, keys: SecretKeys) -> None:
     """Add a backup's keys to those on this machine and on Marathon's hosts. This is done before a restore."""
     if keys and are_used(context.cluster):
-        secret_key_file.keep(ClusterState(context.cluster.state_dir), keys)
+        secret_key_file.store_secret_keys(ClusterState(context.cluster.state_dir), keys)
         run_steps(context, [_STEP], "Nothing was restored. Run this again.")

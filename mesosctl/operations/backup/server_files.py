@@ -48,11 +48,13 @@ class ServerState:
     nodes: dict[str, bytes]
     """The content of each node by its path. Ephemeral nodes are left out."""
 
-    def data(self, cluster: Cluster) -> Data:
+    def extract_data(self, cluster: Cluster) -> Data:
         """Return the trees of Mesos and Marathon, in the form that a backup has them."""
-        return Data(mesos=self._below(cluster.mesos.zk_path), marathon=self._below(cluster.marathon.zk_path))
+        return Data(
+            mesos=self._select_subtree(cluster.mesos.zk_path), marathon=self._select_subtree(cluster.marathon.zk_path)
+        )
 
-    def _below(self, root: str) -> Nodes:
+    def _select_subtree(self, root: str) -> Nodes:
         return {
             path[len(root) :]: Znode(data) for path, data in self.nodes.items() if f"{path}/".startswith(f"{root}/")
         }
@@ -61,18 +63,18 @@ class ServerState:
 def fetch(run: Run, host: Host, server: ZooKeeperFacts) -> ServerState:
     """Read the state of a host's ZooKeeper server from its files. Raises DamagedFiles or TransportError."""
 
-    def ask(body: str) -> PrintedValues:
+    def run_script(body: str) -> PrintedValues:
         return ask_one(run, host, body, PrintedValues, timeout=run.options.host_timeout)
 
-    def content(path: str) -> bytes:
-        lines = ask(f'gzip -1 -c <{quote(path)} | base64 -w 32768 | sed "s/^/$n part /"; echo\n').all("part")
+    def download_file(path: str) -> bytes:
+        lines = run_script(f'gzip -1 -c <{quote(path)} | base64 -w 32768 | sed "s/^/$n part /"; echo\n').all("part")
         try:
             return gzip.decompress(base64.b64decode("".join(lines)))
         except (OSError, EOFError, ValueError):
             raise DamagedFiles(f"{path} cannot be read") from None
 
     patterns = " ".join(f"{quote(folder)}/version-2/*" for folder in dict.fromkeys((server.data_dir, server.log_dir)))
-    return load(ask(f'for _file in {patterns}; do tell file "$_file"; done\n').all("file"), content)
+    return load(run_script(f'for _file in {patterns}; do tell file "$_file"; done\n').all("file"), download_file)
 
 
 def load(paths: Sequence[str], read_file: Callable[[str], bytes]) -> ServerState:
@@ -81,13 +83,13 @@ def load(paths: Sequence[str], read_file: Callable[[str], bytes]) -> ServerState
     `paths` lists the server's files, and `read_file` returns the content of one. Only the needed files are read. Raises
     DamagedFiles.
     """
-    zxid, nodes = _newest_snapshot(_numbered(paths, "snapshot"), read_file)
+    zxid, nodes = _load_newest_snapshot(_list_by_zxid(paths, "snapshot"), read_file)
 
     # A log is named after its first transaction, so start with the last log that began before the snapshot.
-    logs = _numbered(paths, "log")
+    logs = _list_by_zxid(paths, "log")
     begun_before = [number for number, _ in logs if number <= zxid]
     for path in (path for number, path in logs if number >= max(begun_before, default=0)):
-        for number, kind, record in _transactions(path, read_file(path)):
+        for number, kind, record in _parse_transactions(path, read_file(path)):
             # The snapshot may already include this transaction, but replaying it does no harm.
             if number > zxid:
                 zxid = number
@@ -124,7 +126,7 @@ class _Jute:
             self.integer(), self.buffer(), self.buffer()
 
 
-def _numbered(paths: Sequence[str], kind: str) -> list[tuple[int, str]]:
+def _list_by_zxid(paths: Sequence[str], kind: str) -> list[tuple[int, str]]:
     """Return the zxid and the path of each file that is named `KIND.ZXID`, oldest first. The zxid is hexadecimal."""
     files: list[tuple[int, str]] = []
     for path in paths:
@@ -137,7 +139,7 @@ def _numbered(paths: Sequence[str], kind: str) -> list[tuple[int, str]]:
     return sorted(files)
 
 
-def _newest_snapshot(
+def _load_newest_snapshot(
     snapshots: Sequence[tuple[int, str]], read_file: Callable[[str], bytes]
 ) -> tuple[int, dict[str, bytes]]:
     """Return the zxid and the nodes of the newest intact snapshot, or an empty state if there are no snapshots.
@@ -145,14 +147,14 @@ def _newest_snapshot(
     Raises DamagedFiles if there are snapshots, but none is intact.
     """
     for zxid, path in reversed(snapshots):
-        if (nodes := _snapshot(path, read_file(path))) is not None:
+        if (nodes := _parse_snapshot(path, read_file(path))) is not None:
             return zxid, nodes
     if snapshots:
         raise DamagedFiles(f"no snapshot in {PurePosixPath(snapshots[0][1]).parent} is complete and readable")
     return 0, {}
 
 
-def _snapshot(path: str, data: bytes) -> dict[str, bytes] | None:
+def _parse_snapshot(path: str, data: bytes) -> dict[str, bytes] | None:
     """Return the content of each persistent node in a snapshot by its path, or None if it is truncated or damaged."""
     try:
         data = gzip.decompress(data) if path.endswith(".gz") else data
@@ -180,7 +182,7 @@ def _snapshot(path: str, data: bytes) -> dict[str, bytes] | None:
         return None
 
 
-def _transactions(path: str, data: bytes) -> Iterator[tuple[int, int, _Jute]]:
+def _parse_transactions(path: str, data: bytes) -> Iterator[tuple[int, int, _Jute]]:
     """Yield the zxid, the type and a reader for the record of each transaction in a log.
 
     The log ends at its padding, or where a crash has cut it off. Raises DamagedFiles for a wrong checksum.

@@ -54,16 +54,18 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
     def scope(self, *, dry_run: bool) -> Iterator[None]:
         """Lock the cluster's local state, except in a dry run, and turn file errors into MesosctlError."""
         try:
-            with nullcontext() if dry_run else control_machine.locked(self.contents, self.inventory):
+            with nullcontext() if dry_run else control_machine.lock_control_state(self.contents, self.inventory):
                 yield
         except OSError as error:
             fix = "correct it, and run this again"
             raise MesosctlError(f"cannot be read or written: {error.strerror}", where=error.filename, fix=fix) from None
 
     def plan(self) -> StateImportPlan:
-        files = list(control_machine.changes(self.contents, self.inventory, self.accepted))
-        withheld = control_machine.withheld(self.contents, self.inventory, self.accepted)
-        kept = control_machine.kept(self.contents, self.inventory, [*(file.path for file in files), *withheld.values()])
+        files = list(control_machine.plan_import(self.contents, self.inventory, self.accepted))
+        withheld = control_machine.find_withheld_files(self.contents, self.inventory, self.accepted)
+        kept = control_machine.find_kept_files(
+            self.contents, self.inventory, [*(file.path for file in files), *withheld.values()]
+        )
         tracked = [path for path in kept if control_machine.is_in_git(path)]
         return StateImportPlan(
             pending=bool(files),
@@ -76,7 +78,7 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
 
     def apply(self, plan: StateImportPlan) -> StateImported:
         control_machine.apply(plan.files, self.contents, self.inventory)
-        return StateImported(missing=control_machine.absent(self.inventory))
+        return StateImported(missing=control_machine.find_missing_files(self.inventory))
 
     def leave_unchanged(self) -> None:
         """Record the import in the cluster's local state, although no file has to be written."""

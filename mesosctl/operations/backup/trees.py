@@ -95,7 +95,7 @@ class InstanceIds:
         return id in self.ids or id.rpartition("#")[2].encode() in self.apache_instances
 
 
-def read(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
+def read_all(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
     """Return everything that the cluster keeps in ZooKeeper. Trees that belong to another login are only listed by
     name.
     """
@@ -118,10 +118,10 @@ def read(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
     return Data(mesos=mesos_nodes, marathon=marathon_nodes, others=others, foreign=tuple(foreign))
 
 
-def apps(data: Data) -> dict[str, str]:
+def list_app_versions(data: Data) -> dict[str, str]:
     """Return the ids of Marathon's apps and pods, each with a text that changes whenever its definition does."""
     by_id = {}
-    for key, node in _values(data.marathon):
+    for key, node in _iter_values(data.marathon):
         kind, _, id = key.partition(":")
         if kind in ("app", "pod") and "@" not in id:
             by_id[id] = node.data.decode(errors="replace")
@@ -134,21 +134,21 @@ def apps(data: Data) -> dict[str, str]:
     return by_id
 
 
-def records(data: Data) -> dict[str, Any]:
+def decode_records(data: Data) -> dict[str, Any]:
     """Return all values of the bundled Marathon, decoded, by key."""
-    return {key: _decoded(node) for key, node in _values(data.marathon)}
+    return {key: _decode_value(node) for key, node in _iter_values(data.marathon)}
 
 
-def record(data: Data, key: str) -> Any:
+def decode_record(data: Data, key: str) -> Any:
     """Return the bundled Marathon's value for one key, or None."""
-    return next((_decoded(node) for node_key, node in _values(data.marathon) if node_key == key), None)
+    return next((_decode_value(node) for node_key, node in _iter_values(data.marathon) if node_key == key), None)
 
 
 def with_records(data: Data, changes: Mapping[str, Any]) -> Nodes:
     """Return Marathon's nodes with new values for some existing keys. A value of None removes the key."""
     nodes = {}
     for path, node in data.marathon.items():
-        if (key := _key(path)) not in changes:
+        if (key := _parse_key(path)) not in changes:
             nodes[path] = node
         elif changes[key] is not None:
             text = json.dumps(changes[key]).encode()
@@ -156,48 +156,48 @@ def with_records(data: Data, changes: Mapping[str, Any]) -> Nodes:
     return nodes
 
 
-def jobs(data: Data) -> list[str]:
-    return sorted(key.removeprefix(JOB) for key, _ in _values(data.marathon) if key.startswith(JOB))
+def list_jobs(data: Data) -> list[str]:
+    return sorted(key.removeprefix(JOB) for key, _ in _iter_values(data.marathon) if key.startswith(JOB))
 
 
-def active_runs(data: Data) -> set[tuple[str, str]]:
+def list_active_runs(data: Data) -> set[tuple[str, str]]:
     """Return the job id and the run id of each job run that has not ended."""
-    states = ((key, _decoded(node)) for key, node in _values(data.marathon) if key.startswith(JOB_STATE))
+    states = ((key, _decode_value(node)) for key, node in _iter_values(data.marathon) if key.startswith(JOB_STATE))
     return {(key.removeprefix(JOB_STATE), run["id"]) for key, state in states for run in state.get("active", ())}
 
 
-def _jobs(data: Data) -> dict[str, str]:
+def _list_job_versions(data: Data) -> dict[str, str]:
     """Return a checksum of each job's definition, by `job ID`."""
-    values = _values(data.marathon)
+    values = _iter_values(data.marathon)
     return {f"job {key.removeprefix(JOB)}": str(zlib.crc32(node.data)) for key, node in values if key.startswith(JOB)}
 
 
-def settings(data: Data) -> dict[str, bytes]:
+def list_master_settings(data: Data) -> dict[str, bytes]:
     """Return the settings that operators made in the masters, by a description such as `quota of dev`."""
     return {
         f"{words} {key.removeprefix(kind)}": node.data
-        for key, node in _values(data.mesos)
+        for key, node in _iter_values(data.mesos)
         for kind, words in SETTINGS.items()
         if key.startswith(kind)
     }
 
 
-def secrets(data: Data) -> dict[str, bytes]:
+def list_secrets(data: Data) -> dict[str, bytes]:
     """Return the encrypted secrets of apps, by name."""
-    return {key.removeprefix(SECRET): node.data for key, node in _values(data.marathon) if key.startswith(SECRET)}
+    return {key.removeprefix(SECRET): node.data for key, node in _iter_values(data.marathon) if key.startswith(SECRET)}
 
 
-def node_of(data: Data, key: str) -> str:
+def find_node_path(data: Data, key: str) -> str:
     """Return the path of the node that holds one of Marathon's keys. The path is the same in every cluster."""
-    return next(path for path in data.marathon if _key(path) == key)
+    return next(path for path in data.marathon if _parse_key(path) == key)
 
 
-def agents(data: Data) -> set[str]:
+def list_agent_ids(data: Data) -> set[str]:
     """Return the ids of the agents that the masters know."""
-    return {key.removeprefix(AGENT) for key, _ in _values(data.mesos) if key.startswith(AGENT)}
+    return {key.removeprefix(AGENT) for key, _ in _iter_values(data.mesos) if key.startswith(AGENT)}
 
 
-def interrupted(data: Data) -> list[str] | None:
+def find_interrupted_restore(data: Data) -> list[str] | None:
     """Return the names of the other trees that an interrupted restore was writing, or None if none was interrupted."""
     for tree in (data.mesos, data.marathon):
         content = tree.get(REGISTRY, Znode()).data
@@ -207,81 +207,87 @@ def interrupted(data: Data) -> list[str] | None:
     return None
 
 
-def lost(present: Data, backup: Data) -> Lost:
+def find_losses(present: Data, backup: Data) -> Lost:
     """Return what the cluster has now, and would lose if the backup were restored.
 
     A secret counts only if the backup has another value for it, because a restore keeps the other secrets.
     """
-    backup_apps, backup_settings, backup_secrets = apps(backup) | _jobs(backup), settings(backup), secrets(backup)
-    present_apps = apps(present) | _jobs(present)
+    backup_apps, backup_settings, backup_secrets = (
+        list_app_versions(backup) | _list_job_versions(backup),
+        list_master_settings(backup),
+        list_secrets(backup),
+    )
+    present_apps = list_app_versions(present) | _list_job_versions(present)
 
     lost_apps = [id for id, version in sorted(present_apps.items()) if backup_apps.get(id) != version]
-    lost_settings = [name for name, value in sorted(settings(present).items()) if backup_settings.get(name) != value]
-    for name, value in sorted(secrets(present).items()):
+    lost_settings = [
+        name for name, value in sorted(list_master_settings(present).items()) if backup_settings.get(name) != value
+    ]
+    for name, value in sorted(list_secrets(present).items()):
         if backup_secrets.get(name, value) != value:
             lost_settings.append(f"secret {name}")
     return Lost(tuple(lost_apps), tuple(lost_settings))
 
 
-def names(data: Data) -> list[str]:
+def list_other_trees(data: Data) -> list[str]:
     """Return the names of the trees in ZooKeeper that belong neither to Mesos nor to Marathon."""
     return sorted({path.split("/")[1] for path in data.others})
 
 
-def missing(backup: Data, present: Data) -> list[str]:
+def find_missing_trees(backup: Data, present: Data) -> list[str]:
     """Return the other programs' trees that only the backup has. A restore does not touch those that the cluster
     has.
     """
-    return [name for name in names(backup) if name not in (*names(present), *present.foreign)]
+    return [name for name in list_other_trees(backup) if name not in (*list_other_trees(present), *present.foreign)]
 
 
-def instances(data: Data) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
+def iter_instances(data: Data) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
     """Yield the node's path, the id and the record of each instance of the bundled Marathon."""
     for path, node in data.marathon.items():
-        if (key := _key(path)).startswith(INSTANCE):
-            yield path, key.removeprefix(INSTANCE), _decoded(node)
+        if (key := _parse_key(path)).startswith(INSTANCE):
+            yield path, key.removeprefix(INSTANCE), _decode_value(node)
 
 
-def tasks(data: Data) -> Counter[str]:
+def count_running_tasks(data: Data) -> Counter[str]:
     """Return the number of running instances of each app and pod."""
-    running = (instance for _, _, instance in instances(data) if instance["condition"] == "Running")
+    running = (instance for _, _, instance in iter_instances(data) if instance["condition"] == "Running")
     return Counter(str(instance["app"][0]) for instance in running)
 
 
-def instances_of(data: Data) -> InstanceIds:
+def collect_instance_ids(data: Data) -> InstanceIds:
     """Return the ids of the tasks and volumes of all instances that Marathon has not decommissioned."""
     ids = set()
-    for key, node in _values(data.marathon):
-        if key.startswith(INSTANCE) and (instance := _decoded(node))["goal"] != "Decommissioned":
+    for key, node in _iter_values(data.marathon):
+        if key.startswith(INSTANCE) and (instance := _decode_value(node))["goal"] != "Decommissioned":
             ids |= {task["id"] for task in (instance.get("task"), *instance.get("others", ())) if task}
-            ids |= _volumes(instance)
+            ids |= _list_volume_ids(instance)
     apache = (node.data for path, node in data.marathon.items() if path.startswith("/state/instance/"))
     return InstanceIds(frozenset(ids), b"\n".join(apache))
 
 
-def framework_id(data: Data) -> str:
+def find_framework_id(data: Data) -> str:
     """Return the framework id of the bundled Marathon, or "" if it has none."""
-    return next((str(_decoded(node)) for key, node in _values(data.marathon) if key == FRAMEWORK), "")
+    return next((str(_decode_value(node)) for key, node in _iter_values(data.marathon) if key == FRAMEWORK), "")
 
 
-def abandoned(data: Data) -> list[str]:
+def list_abandoned_frameworks(data: Data) -> list[str]:
     """Return the framework ids of former Marathons whose tasks the operator has left running."""
     return data.marathon.get(ABANDONED_NODE, Znode()).data.decode(errors="replace").split()
 
 
-def framework_after(backup: Data, present: Data, on_agents: OnAgents) -> str:
+def choose_framework_id(backup: Data, present: Data, on_agents: OnAgents) -> str:
     """Return the framework id that Marathon will have after the restore.
 
     It is the backup's id if that still has tasks or volumes on the agents, because no other id could take them over.
     Otherwise a Marathon that has instances keeps its present id, so that it can stop their tasks.
     """
-    has_instances = any(key.startswith(INSTANCE) for key, _ in _values(present.marathon))
-    if has_instances and framework_id(backup) not in on_agents.frameworks:
-        return framework_id(present) or framework_id(backup)
-    return framework_id(backup)
+    has_instances = any(key.startswith(INSTANCE) for key, _ in _iter_values(present.marathon))
+    if has_instances and find_framework_id(backup) not in on_agents.frameworks:
+        return find_framework_id(present) or find_framework_id(backup)
+    return find_framework_id(backup)
 
 
-def damage(data: Data) -> str:
+def find_damage(data: Data) -> str:
     """Return why a master or Marathon could not start with these data, or "" if they are intact."""
     for name, nodes in (("the masters'", data.mesos), ("Marathon's", data.marathon)):
         if not (nodes.get(REGISTRY, Znode()).data.strip() or b"0").isdigit():
@@ -289,10 +295,10 @@ def damage(data: Data) -> str:
         if orphan := next((path for path in nodes if path and path.rpartition("/")[0] not in nodes), ""):
             return f"{name} state has the node {orphan} without its parent"
 
-    values = dict(_values(data.marathon))
+    values = dict(_iter_values(data.marathon))
     for key, node in values.items():
         try:
-            value: Any = _decoded(node)
+            value: Any = _decode_value(node)
             points_to_version = key.startswith(("app:", "pod:")) and "@" not in key
             if points_to_version and f"{key}@{value}" not in values:
                 return f"Marathon's state lacks the definition of {key}"
@@ -303,11 +309,11 @@ def damage(data: Data) -> str:
     return ""
 
 
-def without_volumes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
+def find_apps_without_volumes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
     """Return the backup's apps that have an instance whose volumes no agent of the cluster has."""
-    agent_ids = agents(present)
-    resident = (instance for _, _, instance in instances(backup) if instance.get("reservation"))
-    return sorted({str(instance["app"][0]) for instance in resident if not stays(instance, agent_ids, on_agents)})
+    agent_ids = list_agent_ids(present)
+    resident = (instance for _, _, instance in iter_instances(backup) if instance.get("reservation"))
+    return sorted({str(instance["app"][0]) for instance in resident if not can_stay(instance, agent_ids, on_agents)})
 
 
 def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: list[str]) -> None:
@@ -316,7 +322,7 @@ def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: 
     The masters and Marathons must be stopped. No Marathon can start until `write_marathon` has finished.
     """
     mark = UNFINISHED + json.dumps(others).encode()
-    nodes = masters(backup, read(zookeeper, cluster))
+    nodes = build_master_nodes(backup, read_all(zookeeper, cluster))
 
     # The marks keep the programs from starting on half-written data, if this is interrupted.
     zookeeper.put(cluster.marathon.zk_path + REGISTRY, mark)
@@ -333,17 +339,17 @@ def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, on_agen
 
     Call this once the agents have registered, so that their instances are kept.
     """
-    present = read(zookeeper, cluster)
-    nodes = marathon(backup, present, on_agents)
+    present = read_all(zookeeper, cluster)
+    nodes = build_marathon_nodes(backup, present, on_agents)
     for path, node in nodes.items():
-        if _key(path) == FRAMEWORK:
+        if _parse_key(path) == FRAMEWORK:
             # The framework id is written first, so that a rerun after an interruption keeps it.
             zookeeper.put(cluster.marathon.zk_path + path, node.data)
     zookeeper.write(cluster.marathon.zk_path, nodes, last=REGISTRY)
-    return without_volumes(backup, present, on_agents)
+    return find_apps_without_volumes(backup, present, on_agents)
 
 
-def masters(backup: Data, present: Data) -> Nodes:
+def build_master_nodes(backup: Data, present: Data) -> Nodes:
     """Return the masters' nodes to restore: the backup's registry, but with the agents as they are now.
 
     The backup's agents are not restored, because masters wait for every agent in their registry. Also, a drain or a
@@ -355,11 +361,11 @@ def masters(backup: Data, present: Data) -> Nodes:
     nodes = {}
     for path, node in backup.mesos.items():
         has_ended = _is_down(path, node) and not _is_down(path, present.mesos.get(path))
-        if not _key(path).startswith((AGENT, RESTRICTION)) and not has_ended:
+        if not _parse_key(path).startswith((AGENT, RESTRICTION)) and not has_ended:
             nodes[path] = node
 
     for path, node in present.mesos.items():
-        if _key(path).startswith((AGENT, RESTRICTION, GONE)):
+        if _parse_key(path).startswith((AGENT, RESTRICTION, GONE)):
             nodes[path] = node
             nodes.setdefault(path.rpartition("/")[0], Znode())
     return nodes
@@ -367,43 +373,43 @@ def masters(backup: Data, present: Data) -> Nodes:
 
 def _is_down(path: str, node: Znode | None) -> bool:
     """Return whether a node is the record of a machine that is down for maintenance, which shuts its agents out."""
-    if node is None or not _key(path).startswith(MACHINE):
+    if node is None or not _parse_key(path).startswith(MACHINE):
         return False
-    return bool(_decoded(node).get("info", {}).get("mode") == "DOWN")
+    return bool(_decode_value(node).get("info", {}).get("mode") == "DOWN")
 
 
-def marathon(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> Nodes:
+def build_marathon_nodes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> Nodes:
     """Return Marathon's nodes to restore: those of the backup, adapted to the cluster as it is now.
 
     Instances whose agents or volumes are missing are left out, because Marathon would wait for them. Secrets that only
     the cluster has are kept, and so is its framework id if `choose_framework_id` picks that.
     """
-    agent_ids = agents(present)
+    agent_ids = list_agent_ids(present)
     nodes = {}
     for path, node in backup.marathon.items():
-        key = _key(path)
-        is_stranded = key.startswith(INSTANCE) and not stays(_decoded(node), agent_ids, on_agents)
+        key = _parse_key(path)
+        is_stranded = key.startswith(INSTANCE) and not can_stay(_decode_value(node), agent_ids, on_agents)
         if key not in (HANDOVER, JOBS_CURRENT) and not is_stranded:
             nodes[path] = node
 
-    backup_secrets = secrets(backup)
+    backup_secrets = list_secrets(backup)
     for path, node in present.marathon.items():
-        if _key(path).startswith(SECRET) and _key(path).removeprefix(SECRET) not in backup_secrets:
+        if _parse_key(path).startswith(SECRET) and _parse_key(path).removeprefix(SECRET) not in backup_secrets:
             nodes[path] = node
             for parent in ("", REGISTRY, path.rpartition("/")[0]):
                 nodes.setdefault(parent, Znode())
 
-    if framework_after(backup, present, on_agents) != framework_id(backup):
-        nodes |= {path: node for path, node in present.marathon.items() if _key(path) == FRAMEWORK}
+    if choose_framework_id(backup, present, on_agents) != find_framework_id(backup):
+        nodes |= {path: node for path, node in present.marathon.items() if _parse_key(path) == FRAMEWORK}
     return nodes
 
 
-def _values(nodes: Nodes) -> Iterator[tuple[str, Znode]]:
+def _iter_values(nodes: Nodes) -> Iterator[tuple[str, Znode]]:
     """Yield the key and the node of each value of the bundled runtime."""
-    return ((key, node) for path, node in nodes.items() if (key := _key(path)))
+    return ((key, node) for path, node in nodes.items() if (key := _parse_key(path)))
 
 
-def _key(path: str) -> str:
+def _parse_key(path: str) -> str:
     """Return the key of the bundled runtime's value at this path, or "" for any other node."""
     match path.split("/"):
         case ["", "registry", _, name]:
@@ -411,23 +417,23 @@ def _key(path: str) -> str:
     return ""
 
 
-def _decoded(node: Znode) -> Mapping[str, Any]:
+def _decode_value(node: Znode) -> Mapping[str, Any]:
     """Return the JSON value in a node of Marathon's store. Long values are compressed, and begin with `z`."""
     text = zlib.decompress(node.data[1:]) if node.data.startswith(b"z") else node.data
     document: Mapping[str, Any] = json.loads(text)
     return document
 
 
-def _volumes(instance: Mapping[str, Any]) -> set[str]:
+def _list_volume_ids(instance: Mapping[str, Any]) -> set[str]:
     return {volume["id"] for volume in (instance.get("reservation") or {}).get("volumes", ())}
 
 
-def stays(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgents) -> bool:
+def can_stay(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgents) -> bool:
     """Return whether an instance from the backup can continue in the cluster.
 
     It can if its agent, task or volumes may still exist, or if it is held stopped to get new volumes.
     """
-    agent, volumes = instance.get("agent") or {}, _volumes(instance)
+    agent, volumes = instance.get("agent") or {}, _list_volume_ids(instance)
     if instance.get("hold") and not agent:
         return True
     if volumes and (volumes & on_agents.volumes or agent.get("host") in on_agents.unasked):

@@ -32,9 +32,9 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage.volume_data import (
     Meter,
     await_volume,
-    counted,
+    count_bytes,
     fill_volume,
-    unmetered,
+    show_no_progress,
 )
 from mesosctl.operations.storage.volume_reading import READING_INTERRUPTED, VolumeReader
 from mesosctl.operations.storage.volume_users import (
@@ -43,12 +43,12 @@ from mesosctl.operations.storage.volume_users import (
     WAIT_SECONDS,
     InstanceNotBack,
     VolumeUsers,
-    finish_restore,
+    advise_finishing_restore,
 )
-from mesosctl.operations.storage.volumes import measured_holdings
+from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.support.polling import retry
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.transport import TransportError
 
 PLACING_SECONDS = 60.0
@@ -64,7 +64,7 @@ def require_matches(apps: Collection[str], selection: Collection[str], place: st
     """Raise RefusedError if a name in `selection` matches none of `apps`, the apps that have volumes in `place`."""
     for name in selection:
         if name != "/" and not any(is_selected(app, [name]) for app in apps):
-            hint = f"these have one: {some(sorted(set(apps)), 'in all')}" if apps else None
+            hint = f"these have one: {list_some(sorted(set(apps)), 'in all')}" if apps else None
             raise RefusedError(f"{place} has no volume of {absolute(name)}", fix=hint)
 
 
@@ -120,7 +120,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     stops: bool = True
     copies_locally: bool = True
     replaces: bool = False
-    meter: Meter = unmetered
+    meter: Meter = show_no_progress
     written: BackupWritten | None = field(default=None, init=False)
     """The result. It is set as soon as a file exists, even if the operation then fails because the backup is
     partial.
@@ -135,38 +135,38 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     def plan(self, context: ClusterReader) -> BackupPlan:
         """Decide which instances to save and in which order, which to stop, and which must be left out."""
         assert self.contents.data
-        if trees.apps(self.contents.data) and trees.REGISTRY not in self.contents.data.marathon:
+        if trees.list_app_versions(self.contents.data) and trees.REGISTRY not in self.contents.data.marathon:
             raise RefusedError(
                 "a backup with volumes could not be restored: Apache's Marathon cannot hold an instance stopped",
                 fix="back up without volumes, and save each with `mesosctl volume export APP FILE`",
             )
 
-        owned = list(instances.volumes(self.contents.data))
+        owned = list(instances.list_volumes(self.contents.data))
         require_matches([volume.app for volume in owned], self.selection, "the cluster")
 
-        users = VolumeUsers.ask(context, measured_holdings(context))
+        users = VolumeUsers.ask(context, measure_holdings(context))
         unreachable_hosts = {agent.host for agent in users.holdings if agent.error}
-        on_agents = {volume.id: volume for volume in users.volumes() if volume.host not in unreachable_hosts}
+        on_agents = {volume.id: volume for volume in users.list_valid_volumes() if volume.host not in unreachable_hosts}
         unavailable_apps = {volume.app for volume in owned if volume.id not in on_agents}
         selected = [volume for volume in owned if is_selected(volume.app, self.selection)]
-        unsaved = self._being_restored(selected, users)
+        unsaved = self._list_instances_being_restored(selected, users)
         being_restored = {instance.app for instance in unsaved}
 
         chosen: list[tuple[InstanceToSave, list[OwnedVolume]]] = []
-        for siblings in _by_instance([volume for volume in selected if volume.app not in being_restored]):
+        for siblings in _group_by_instance([volume for volume in selected if volume.app not in being_restored]):
             stored = [on_agents[volume.id] for volume in siblings if volume.id in on_agents]
             if len(stored) < len(siblings):
-                unsaved.append(_unsaved(siblings[0], Gap.UNAVAILABLE))
-            elif self._must_spare(stored[0], users, unavailable_apps):
-                unsaved.append(_unsaved(siblings[0], Gap.NOT_STOPPED))
+                unsaved.append(_make_unsaved_instance(siblings[0], Gap.UNAVAILABLE))
+            elif self._must_keep_running(stored[0], users, unavailable_apps):
+                unsaved.append(_make_unsaved_instance(siblings[0], Gap.NOT_STOPPED))
             else:
-                chosen.append((self._instance(stored, users), siblings))
+                chosen.append((self._plan_instance(stored, users), siblings))
 
         # What needs no stop comes first, so that it is saved even if an instance does not come back.
         chosen.sort(key=lambda choice: users.needs_stop(choice[0].volumes[0]))
         to_save = [instance for instance, _ in chosen]
         saved = [
-            _saved(volume, on_agents[volume.id], instance.is_live)
+            _make_saved_volume(volume, on_agents[volume.id], instance.is_live)
             for instance, siblings in chosen
             for volume in siblings
         ]
@@ -183,17 +183,21 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             available={volume.instance for volume in owned if volume.id in on_agents},
         )
 
-    def _being_restored(self, selected: Sequence[OwnedVolume], users: VolumeUsers) -> list[UnsavedInstance]:
+    def _list_instances_being_restored(
+        self, selected: Sequence[OwnedVolume], users: VolumeUsers
+    ) -> list[UnsavedInstance]:
         """Return the instances of the selected apps that a restore has not finished filling, which are not saved.
 
         Such an app may stay held for days, and must not keep the other apps from being backed up. Leaving it out loses
         nothing, because a previous file that has its volumes is kept. Raise RefusedError if no volume would be left to
         save.
         """
-        held = sorted(app for app in users.being_restored() if is_selected(app, self.selection))
+        held = sorted(app for app in users.find_apps_being_restored() if is_selected(app, self.selection))
         if held and all(volume.app in held for volume in selected):
-            what = f"{some(held, 'in all')}: held stopped for {UNFINISHED_RESTORE}, and no other volume is selected"
-            raise RefusedError(what, fix=f"{finish_restore(held[0])}\n  or back up without volumes")
+            what = (
+                f"{list_some(held, 'in all')}: held stopped for {UNFINISHED_RESTORE}, and no other volume is selected"
+            )
+            raise RefusedError(what, fix=f"{advise_finishing_restore(held[0])}\n  or back up without volumes")
 
         unsaved = []
         for resident in (resident for resident in users.residents if resident.app in held):
@@ -203,12 +207,12 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             )
         return unsaved
 
-    def _must_spare(self, volume: StoredVolume, users: VolumeUsers, unavailable_apps: Collection[str]) -> bool:
+    def _must_keep_running(self, volume: StoredVolume, users: VolumeUsers, unavailable_apps: Collection[str]) -> bool:
         """Return whether this volume's instance must not be stopped for the backup, because others are already down."""
         needs_stop = self.stops and users.needs_stop(volume)
         return needs_stop and not partial.may_stop(volume.app, self.selection, unavailable_apps)
 
-    def _instance(self, volumes: Sequence[StoredVolume], users: VolumeUsers) -> InstanceToSave:
+    def _plan_instance(self, volumes: Sequence[StoredVolume], users: VolumeUsers) -> InstanceToSave:
         if self.stops:
             return InstanceToSave(volumes, users.instance_to_stop(volumes[0], otherwise=NO_STOP), is_live=False)
         return InstanceToSave(volumes, None, is_live=any(map(users.is_in_use, volumes)))
@@ -238,7 +242,9 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                 count += len(instance.volumes)
 
         try:
-            kept = reader.until_complete(lambda: previous.write_over(self.file, plan.contents, passphrase, add_volumes))
+            kept = reader.retry_on_lost_copy(
+                lambda: previous.write_over(self.file, plan.contents, passphrase, add_volumes)
+            )
         except _CutShort as cut:
             contents, kept = cut.contents, cut.kept
         except MesosctlError:
@@ -262,11 +268,11 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         self, instance: InstanceToSave, reader: VolumeReader, writer: Writer, context: ClusterReader
     ) -> None:
         """Read the volumes of one instance, holding it stopped if that is planned, and add them to the file."""
-        with reader.streams(instance.stopped, instance.volumes, is_live=instance.is_live) as streams:
+        with reader.open_streams(instance.stopped, instance.volumes, is_live=instance.is_live) as streams:
             for volume, chunks in zip(instance.volumes, streams, strict=True):
                 context.events.say(f"Saving {volume.app}: volume {volume.container_path} on {volume.host}")
                 with self.meter(volume.app, volume.used_bytes) as on_progress:
-                    writer.add_stream(counted(chunks, on_progress))
+                    writer.add_stream(count_bytes(chunks, on_progress))
 
     def _write_first_volumes(self, planned: Contents, count: int, begun: Writer, passphrase: Secret) -> _CutShort:
         """Write a partial backup with the first `count` volumes, which are copied from the unfinished file `begun`.
@@ -274,7 +280,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         That file cannot be finished, because its encrypted list of volumes comes before their data. Return the
         exception that discards it.
         """
-        rest = {volume.instance: _unsaved(volume, Gap.CUT_SHORT) for volume in planned.volumes[count:]}
+        rest = {volume.instance: _make_unsaved_instance(volume, Gap.CUT_SHORT) for volume in planned.volumes[count:]}
         contents = replace(planned, volumes=planned.volumes[:count], unsaved=(*planned.unsaved, *rest.values()))
         streams = begun.read_back()
 
@@ -295,18 +301,18 @@ def _require_reachable(instance_ids: Collection[str], context: ClusterReader) ->
             raise InstanceNotBack(what, fix="`mesosctl doctor` says what is wrong with its host")
 
 
-def _by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:
+def _group_by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:
     grouped: dict[str, list[OwnedVolume]] = {}
     for volume in volumes:
         grouped.setdefault(volume.instance, []).append(volume)
     return [grouped[instance] for instance in sorted(grouped)]
 
 
-def _unsaved(volume: OwnedVolume | SavedVolume, gap: Gap) -> UnsavedInstance:
+def _make_unsaved_instance(volume: OwnedVolume | SavedVolume, gap: Gap) -> UnsavedInstance:
     return UnsavedInstance(app=volume.app, instance=volume.instance, host=volume.host, reason=gap)
 
 
-def _saved(owned: OwnedVolume, stored: StoredVolume, is_live: bool) -> SavedVolume:
+def _make_saved_volume(owned: OwnedVolume, stored: StoredVolume, is_live: bool) -> SavedVolume:
     return SavedVolume(
         app=owned.app,
         instance=owned.instance,
@@ -327,7 +333,7 @@ class SavedData:
     """Their data, in the same order."""
     hold_reason: str
     """The reason with which Marathon holds the instances that wait for these data."""
-    meter: Meter = unmetered
+    meter: Meter = show_no_progress
 
     def size_of(self, volume: SavedVolume) -> int:
         """Return the bytes that a volume will take on a disk. If its agent did not measure it, use the size of its
@@ -343,23 +349,23 @@ class SavedData:
         last_progress = time.monotonic()
         with context.apis() as apis:
             residents = Residents(apis.marathon)
-            while held := self._held(residents):
+            while held := self._list_held(residents):
                 if placed := next((instance for instance in held if instance.stopped and instance.site), None):
-                    self._fill(placed, context)
+                    self._fill_instance(placed, context)
                     residents.release(placed.id, self.hold_reason)
                     last_progress = time.monotonic()
                     continue
                 is_stopping = any(instance.site for instance in held)
                 if time.monotonic() - last_progress > (WAIT_SECONDS if is_stopping else PLACING_SECONDS):
-                    raise _not_placed(held)
+                    raise _make_placement_error(held)
                 time.sleep(0.25)
 
-    def _held(self, residents: Residents) -> list[Resident]:
+    def _list_held(self, residents: Residents) -> list[Resident]:
         """Return the instances that are held for this restore. It retries, because Marathon may have no leader yet."""
         listed = retry(residents.list, on=(TransportError, Unavailable), timeout=PLACING_SECONDS, interval=1)
         return [instance for instance in listed if instance.held_for == self.hold_reason]
 
-    def _fill(self, instance: Resident, context: ClusterWriter) -> None:
+    def _fill_instance(self, instance: Resident, context: ClusterWriter) -> None:
         assert instance.site
         ids = {volume.path: volume.id for volume in instance.site.volumes}
         for number, saved in enumerate(self.volumes):
@@ -368,13 +374,13 @@ class SavedData:
             volume, size = await_volume(context, ids[saved.path]), self.streams.size(number)
             context.events.say(f"Filling {saved.app}: volume {saved.path} on {volume.host}")
             with closing(self.streams.read(number)) as chunks, self.meter(saved.app, size) as on_progress:
-                fill_volume(context, volume, counted(chunks, on_progress), is_trusted=True, size=size)
+                fill_volume(context, volume, count_bytes(chunks, on_progress), is_trusted=True, size=size)
 
 
-def _not_placed(held: Sequence[Resident]) -> MesosctlError:
+def _make_placement_error(held: Sequence[Resident]) -> MesosctlError:
     apps = sorted({instance.app for instance in held})
     return MesosctlError(
-        f"{some(apps, 'in all')}: no agent can take the volumes, or a task that uses them does not stop",
+        f"{list_some(apps, 'in all')}: no agent can take the volumes, or a task that uses them does not stop",
         fix="check the agents' free resources, and the constraints: mesosctl app update changes one that names a lost "
         "host",
     )

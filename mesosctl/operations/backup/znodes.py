@@ -13,11 +13,11 @@ from typing import Any
 
 from kazoo.exceptions import KazooException, NoAuthError, NodeExistsError, NoNodeError, NotEmptyError
 
-from mesosctl.clients.zookeeper import ForeignError, session
+from mesosctl.clients.zookeeper import ForeignError, open_session
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster
 from mesosctl.operations.backup.contents import Nodes
-from mesosctl.operations.backup.mirror import Mirror, answers
+from mesosctl.operations.backup.mirror import Mirror, send_requests
 from mesosctl.tasks.common import zookeeper_logins
 
 SETTLE_SECONDS = 60
@@ -40,7 +40,7 @@ class ZooKeeper:
         Raise MesosctlError if the tree never stops changing, and ForeignError if it cannot be read. With `acls`,
         ForeignError is also raised if the tree could not be restored with the same access rights.
         """
-        (nodes,) = self._at_one_moment([root], without=without, acls=acls)
+        (nodes,) = self._copy_consistently([root], without=without, acls=acls)
         # ZooKeeper shows the digest of a login only to that login. Others see `x` in its place.
         if any(scheme == "digest" and id.endswith(":x") for node in nodes.values() for _, scheme, id in node.acl):
             raise ForeignError(f"{root} has nodes that belong to another login")
@@ -50,7 +50,7 @@ class ZooKeeper:
         """Return several trees as they were at the same moment, without their ACLs. It raises the same errors as
         `copy`.
         """
-        return self._at_one_moment(roots)
+        return self._copy_consistently(roots)
 
     def write(self, root: str, nodes: Nodes, *, last: str | None = None) -> None:
         """Make the tree below `root` equal to `nodes`, by deleting, creating and updating nodes.
@@ -59,21 +59,21 @@ class ZooKeeper:
         that is written after all others.
         """
         self._client.ensure_path(root)
-        acl = self._acl(f"{root}/")
-        present = self._read(root)
+        acl = self._choose_acl(f"{root}/")
+        present = self._read_tree(root)
 
         obsolete = [root + path for path in present if path not in nodes and path != last]
-        for level in reversed(_levels(obsolete)):
-            self._each(self._client.delete_async, level, may_fail=(NotEmptyError, NoNodeError))
+        for level in reversed(_group_by_depth(obsolete)):
+            self._request_each(self._client.delete_async, level, may_fail=(NotEmptyError, NoNodeError))
 
-        for level in _levels([path for path in nodes if path not in present]):
-            self._each(lambda path: self._client.create_async(root + path, nodes[path].data, acl=acl), level)
+        for level in _group_by_depth([path for path in nodes if path not in present]):
+            self._request_each(lambda path: self._client.create_async(root + path, nodes[path].data, acl=acl), level)
 
         changed: list[str] = []
         for path, node in nodes.items():
             if path != last and path in present and present[path].data != node.data:
                 changed.append(path)
-        self._each(lambda path: self._client.set_async(root + path, nodes[path].data), changed)
+        self._request_each(lambda path: self._client.set_async(root + path, nodes[path].data), changed)
 
         if last in nodes:
             self._client.set(root + last, nodes[last].data)
@@ -83,10 +83,10 @@ class ZooKeeper:
     def put(self, path: str, data: bytes) -> None:
         """Write one node, creating it if it does not exist."""
         self._client.ensure_path(path.rpartition("/")[0] or "/")
-        self._client.ensure_path(path, acl=self._acl(path))
+        self._client.ensure_path(path, acl=self._choose_acl(path))
         self._client.set(path, data)
 
-    def _acl(self, path: str) -> Any:
+    def _choose_acl(self, path: str) -> Any:
         """Return the ACL for a new node: only this login below the private path, and elsewhere None, for the
         default.
         """
@@ -102,10 +102,10 @@ class ZooKeeper:
             acl = [ACL(perms, Id(scheme, id)) for perms, scheme, id in nodes[path].acl]
             return self._client.create_async(path, nodes[path].data, acl=acl or None)
 
-        for level in _levels([*nodes]):
-            self._each(create, level, may_fail=(NodeExistsError,))
+        for level in _group_by_depth([*nodes]):
+            self._request_each(create, level, may_fail=(NodeExistsError,))
 
-    def give(self, roots: Sequence[str], logins: Sequence[str]) -> None:
+    def transfer_ownership(self, roots: Sequence[str], logins: Sequence[str]) -> None:
         """Give `logins` the rights that any login of the same user has now, in place of those logins.
 
         Each login is `user:password`, and all have the same user. This covers the trees below `roots`, the nodes above
@@ -116,11 +116,11 @@ class ZooKeeper:
 
         user = logins[0].partition(":")[0]
         ids = [Id("digest", make_digest_acl_credential(*login.split(":", 1))) for login in logins]
-        paths = ["/", OWN, f"{OWN}/quota", *(path for root in roots for path in _above(root))]
-        paths += [root + path for root in roots for path in self._read(root)]
+        paths = ["/", OWN, f"{OWN}/quota", *(path for root in roots for path in _list_ancestors(root))]
+        paths += [root + path for root in roots for path in self._read_tree(root)]
 
         new_acls = {}
-        rights = self._each(self._client.get_acls_async, paths, may_fail=(NoNodeError, NoAuthError))
+        rights = self._request_each(self._client.get_acls_async, paths, may_fail=(NoNodeError, NoAuthError))
         for path, answer in zip(paths, rights, strict=True):
             present = set(answer[0]) if answer else set()
             user_acls = {acl for acl in present if acl.id.scheme == "digest" and acl.id.id.startswith(f"{user}:")}
@@ -128,12 +128,16 @@ class ZooKeeper:
             if replacement_acls != user_acls:
                 new_acls[path] = [*replacement_acls, *(present - user_acls)]
 
-        self._each(lambda path: self._client.set_acls_async(path, new_acls[path]), [*new_acls], may_fail=(NoNodeError,))
+        self._request_each(
+            lambda path: self._client.set_acls_async(path, new_acls[path]), [*new_acls], may_fail=(NoNodeError,)
+        )
 
     def children(self, path: str) -> list[str]:
         return [str(name) for name in self._client.get_children(path)]
 
-    def _at_one_moment(self, roots: Sequence[str], *, without: Sequence[str] = (), acls: bool = False) -> list[Nodes]:
+    def _copy_consistently(
+        self, roots: Sequence[str], *, without: Sequence[str] = (), acls: bool = False
+    ) -> list[Nodes]:
         """Read trees, and then follow their changes until the copy matches one moment."""
         mirror = Mirror(self._client, roots, without=without, acls=acls)
         mirror.fill()
@@ -147,35 +151,35 @@ class ZooKeeper:
                     fix="run this again from a machine closer to the servers, or once no deployment is in progress",
                 )
             mirror.refresh()
-        return [mirror.tree(root) for root in roots]
+        return [mirror.get_tree(root) for root in roots]
 
-    def _read(self, root: str) -> Nodes:
+    def _read_tree(self, root: str) -> Nodes:
         """Return the tree below a node. It may mix the states of different moments."""
         mirror = Mirror(self._client, [root])
         mirror.fill()
-        return mirror.tree(root)
+        return mirror.get_tree(root)
 
-    def _each(
+    def _request_each(
         self, ask: Callable[[str], Any], paths: Sequence[str], *, may_fail: tuple[type[KazooException], ...] = ()
     ) -> list[Any]:
         """Make one asynchronous request for each path, and return the results. Errors in `may_fail` are tolerated."""
-        return answers([(ask, path) for path in paths], may_fail=may_fail)
+        return send_requests([(ask, path) for path in paths], may_fail=may_fail)
 
 
 @contextmanager
-def connected(cluster: Cluster) -> Iterator[ZooKeeper]:
+def open_zookeeper(cluster: Cluster) -> Iterator[ZooKeeper]:
     """Open a ZooKeeper session with the credentials that Mesos and Marathon use. Raise MesosctlError on failure."""
-    with session(cluster) as client:
+    with open_session(cluster) as client:
         yield ZooKeeper(client, cluster.marathon.zk_path if zookeeper_logins(cluster) else "")
 
 
-def _above(path: str) -> list[str]:
+def _list_ancestors(path: str) -> list[str]:
     """Return the paths of a node's ancestors, without the root."""
     parts = path.strip("/").split("/")
     return ["/" + "/".join(parts[:depth]) for depth in range(1, len(parts))]
 
 
-def _levels(paths: Sequence[str]) -> list[list[str]]:
+def _group_by_depth(paths: Sequence[str]) -> list[list[str]]:
     """Group paths by their depth, so that parents come before their children."""
     by_depth: dict[int, list[str]] = {}
     for path in paths:

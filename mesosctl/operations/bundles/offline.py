@@ -27,7 +27,7 @@ from mesosctl.distribution.offline.contents import BundledImage, OfflineBundle, 
 from mesosctl.distribution.offline.images import LAYERS
 from mesosctl.engine.probe import ask_one
 from mesosctl.engine.run import FACTS_STAGE, Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
@@ -40,9 +40,9 @@ from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Delivery, File, Packages, Resource, SentFile
 from mesosctl.support.atomic_files import replacing
 from mesosctl.support.text import plural
-from mesosctl.tasks.docker.repository import source as docker_source
+from mesosctl.tasks.docker.repository import choose_engine_source as docker_source
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
-from mesosctl.tasks.zookeeper.package import archive_file
+from mesosctl.tasks.zookeeper.package import locate_tarball
 
 UPLOADS = f"{STATE_DIR}/upload"
 SOURCE = f"{STATE_DIR}/source"
@@ -100,16 +100,16 @@ class BundleSource:
 
     def provide_tarballs(self, cluster: Cluster) -> None:
         """Copy the inventory's tarballs from the bundle to the control machine. Raise RefusedError if it lacks one."""
-        self._provide(cluster, tarball.declared(cluster))
+        self._extract_tarballs(cluster, tarball.list_declared(cluster))
 
-    def _provide(self, cluster: Cluster, tarballs: Iterable[tarball.DeclaredTarball]) -> None:
+    def _extract_tarballs(self, cluster: Cluster, tarballs: Iterable[tarball.DeclaredTarball]) -> None:
         """Extract the tarballs that would otherwise be downloaded, unless the control machine has them already."""
         for declared in tarballs:
-            path, name = archive_file(cluster, declared.tarball), f"tarballs/{declared.tarball.sha256}"
+            path, name = locate_tarball(cluster, declared.tarball), f"tarballs/{declared.tarball.sha256}"
             if path.exists() or not declared.tarball.is_remote:
                 continue
             if name not in self.bundle.manifest.files:
-                raise self._unfit([f"it lacks the {declared.title}"])
+                raise self._make_mismatch_error([f"it lacks the {declared.title}"])
             self._verify([name])
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             with self.bundle.open(name) as content, replacing(path) as file:
@@ -126,10 +126,10 @@ class BundleSource:
             for host, problems in self.problems.items():
                 for problem in problems:
                     hosts.setdefault(problem, []).append(host)
-            raise self._unfit([f"{', '.join(names)}: {problem}" for problem, names in hosts.items()])
+            raise self._make_mismatch_error([f"{', '.join(names)}: {problem}" for problem, names in hosts.items()])
 
         if any("zookeeper_package" in step.stage.components for step in steps):
-            self._provide(run.cluster, tarball.pinned_for_hosts(run.cluster, run.facts))
+            self._extract_tarballs(run.cluster, tarball.list_pinned_for_hosts(run.cluster, run.facts))
 
     def survey(self, run: Run, steps: Sequence[Step]) -> None:
         """Ask the run's hosts what they need for these steps, and record the answers in `needs` and `problems`.
@@ -139,20 +139,24 @@ class BundleSource:
         self.needs, self.problems, self._other_systems, self._need_mirror = {}, {}, {}, set()
         self._conflicts = False
         installs_software = package_removals.SOFTWARE.name in (step.stage.name for step in steps)
-        required_packages = {host.name: _wanted(steps, run.cluster, host, run.facts[host.name]) for host in run.alive}
+        required_packages = {
+            host.name: _list_required_packages(steps, run.cluster, host, run.facts[host.name]) for host in run.alive
+        }
         if not installs_software and not any(required_packages.values()):
             return
 
         # The packages that a host needs depend on which Python the bundle offers for its system.
         for host in run.alive:
-            host_system = requirements.of_host(run.facts[host.name])
+            host_system = requirements.detect_system(run.facts[host.name])
             if system := self.bundle.system(host_system.os, host_system.architecture):
-                run.facts[host.name] = replace(run.facts[host.name], offered_python=requirements.offered_python(system))
-                required_packages[host.name] = _wanted(steps, run.cluster, host, run.facts[host.name])
+                run.facts[host.name] = replace(
+                    run.facts[host.name], offered_python=requirements.find_offered_python(system)
+                )
+                required_packages[host.name] = _list_required_packages(steps, run.cluster, host, run.facts[host.name])
 
-        def work(host: Host) -> None:
+        def survey_host(host: Host) -> None:
             facts = run.facts[host.name]
-            actual_system = requirements.of_host(facts)
+            actual_system = requirements.detect_system(facts)
             system = self.bundle.system(actual_system.os, actual_system.architecture)
             if not system or system.manager != actual_system.manager:
                 if not requirements.is_supported(actual_system):
@@ -166,20 +170,20 @@ class BundleSource:
 
             runs_images = installs_software and _runs_images(run.cluster, host, facts)
             images = self.bundle.manifest.images if runs_images else ()
-            program = self._program(system, required_packages[host.name], images)
+            program = self._make_survey_program(system, required_packages[host.name], images)
             answer = ask_one(run, host, program, PrintedValues, timeout=run.options.host_timeout)
-            self._read(host, system, required_packages[host.name], answer)
+            self._record_needs(host, system, required_packages[host.name], answer)
             self.needs[host.name].runs_images = runs_images
-            run.facts[host.name] = replace(facts, packages=package_removals.read(answer))
+            run.facts[host.name] = replace(facts, packages=package_removals.parse_answer(answer))
 
         hosts = [host for host in run.alive if installs_software or required_packages[host.name]]
         if self._indices:
-            run.on_hosts(FACTS_STAGE, hosts, work, shown=False)
-        self._verify(member for needs in self.needs.values() for member in _members(needs))
+            run.on_hosts(FACTS_STAGE, hosts, survey_host, shown=False)
+        self._verify(member for needs in self.needs.values() for member in _list_members(needs))
         if installs_software:
             self._provide_runtimes(run)
 
-    def finding(self, result: Problem) -> Problem:
+    def adjust_preflight_result(self, result: Problem) -> Problem:
         """Return a result of the preflight check, replacing the one about package sources with one about the bundle."""
         if result.id != "package-source":
             return result
@@ -194,14 +198,14 @@ class BundleSource:
             )
         return replace(result, severity=Severity.OK, text="the bundle has all packages", fix="")
 
-    def steps(self, steps: Sequence[Step]) -> list[Step]:
+    def wrap_steps(self, steps: Sequence[Step]) -> list[Step]:
         """Return the steps with the bundle as their package source, preceded by the upload and followed by the
         images.
         """
-        local_steps = [Step(step.stage, partial(_locally, step)) for step in steps]
-        return [Step(PARTS, self._parts), *local_steps, Step(IMAGES, self._images)]
+        local_steps = [Step(step.stage, partial(_use_bundle_packages, step)) for step in steps]
+        return [Step(PARTS, self._make_upload_resources), *local_steps, Step(IMAGES, self._make_image_resources)]
 
-    def _program(
+    def _make_survey_program(
         self, system: TargetSystem, required_packages: Sequence[tuple[str, Packages]], images: Sequence[BundledImage]
     ) -> str:
         """Return the read-only sh program that reports which of the bundle's packages and images a host needs."""
@@ -215,12 +219,14 @@ class BundleSource:
             "source": SOURCE,
         }
         return (
-            script("operations/bundles/offline.sh", {})
-            + script("operations/bundles/offline_look.sh", variables)
-            + script("operations/parts/package_removals.sh", {"manager": system.manager, "names": " ".join(names)})
+            render_script("operations/bundles/offline.sh", {})
+            + render_script("operations/bundles/offline_look.sh", variables)
+            + render_script(
+                "operations/parts/package_removals.sh", {"manager": system.manager, "names": " ".join(names)}
+            )
         )
 
-    def _read(
+    def _record_needs(
         self, host: Host, system: TargetSystem, required_packages: Sequence[tuple[str, Packages]], answer: PrintedValues
     ) -> None:
         """Parse the output of a host's survey program, and record what it needs and why the bundle may not fit."""
@@ -255,7 +261,7 @@ class BundleSource:
             if not platform:
                 continue
             for runtime in self.bundle.manifest.runtimes:
-                if bundled.is_for(platform, runtime.version, runtime.interpreter, runtime.architecture):
+                if bundled.fits_platform(platform, runtime.version, runtime.interpreter, runtime.architecture):
                     self._verify([runtime.file])
                     with self.bundle.open(runtime.file) as archive:
                         digest = self.bundle.manifest.files[runtime.file].sha256
@@ -267,7 +273,7 @@ class BundleSource:
         self.bundle.verify(sorted(new))
         self._verified |= new
 
-    def _unfit(self, problems: Iterable[str]) -> RefusedError:
+    def _make_mismatch_error(self, problems: Iterable[str]) -> RefusedError:
         """Return the error for a bundle that does not fit the hosts, with the command that creates one that does."""
         manifest = self.bundle.manifest
         message = "\n".join(
@@ -297,14 +303,14 @@ class BundleSource:
             f"    mesosctl bundle create INVENTORY{system_options}{architecture}{images} -o {self._path.name}",
         )
 
-    def _parts(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    def _make_upload_resources(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         """Return the resource that uploads a host's parts of the bundle, and unpacks them into a package source."""
         needs = self.needs.get(host.name)
         if not needs or not (needs.packages or needs.images):
             return []
 
-        members = _members(needs)
-        sums = "".join(f"{self.bundle.manifest.files[member].sha256}  {_name(member)}\n" for member in members)
+        members = _list_members(needs)
+        sums = "".join(f"{self.bundle.manifest.files[member].sha256}  {_get_file_name(member)}\n" for member in members)
         index = self._indices[needs.system.folder].packed if needs.packages else ""
         digest = hashlib.sha256((sums + index).encode()).hexdigest()
 
@@ -324,13 +330,15 @@ class BundleSource:
             Delivery(
                 name=f"{' and '.join(descriptions)} of the bundle ({size / 1e6:.0f} MB)",
                 check=f'[ "$(cat {SOURCE}/complete 2>/dev/null)" = {digest} ]',
-                apply=script("operations/bundles/offline.sh", {})
-                + script("operations/bundles/offline_unpack.sh", values),
-                files=tuple(self._archives([member for member in members if _name(member) not in needs.there])),
+                apply=render_script("operations/bundles/offline.sh", {})
+                + render_script("operations/bundles/offline_unpack.sh", values),
+                files=tuple(
+                    self._pack_archives([member for member in members if _get_file_name(member) not in needs.there])
+                ),
             )
         ]
 
-    def _archives(self, members: Sequence[str]) -> Iterator[SentFile]:
+    def _pack_archives(self, members: Sequence[str]) -> Iterator[SentFile]:
         """Yield the members in archives of a moderate size, so that an interrupted upload need not start from the
         beginning.
         """
@@ -345,7 +353,7 @@ class BundleSource:
                 yield SentFile(f"{UPLOADS}/{name}.tar", size, partial(self.bundle.archive, group))
                 group = []
 
-    def _images(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    def _make_image_resources(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         """Return the resources that load the bundle's Docker images on a host, and then delete the uploaded files."""
         needs = self.needs.get(host.name)
         if not needs:
@@ -355,7 +363,7 @@ class BundleSource:
         client = quote(facts.docker_engine.client or "docker")
         for image in self.bundle.manifest.images if needs.runs_images else ():
             inspect = f"{client} image inspect --format {quote(LAYERS)} {quote(image.name)}"
-            file = f"{SOURCE}/{_name(image.file)}"
+            file = f"{SOURCE}/{_get_file_name(image.file)}"
             resources.append(
                 Command(
                     name=f"image {image.name}",
@@ -364,13 +372,13 @@ class BundleSource:
                 )
             )
             if cluster.tasks.image_retention:
-                resources.append(_never_pruned(client, image.name))
+                resources.append(_protect_from_pruning(client, image.name))
 
         cleanup = f"rm -rf {SOURCE} {UPLOADS}/*.tar"
         return [*resources, Command(name="cleanup of uploaded files", check=f"[ ! -d {SOURCE} ]", apply=cleanup)]
 
 
-def _never_pruned(client: str, image: str) -> Command:
+def _protect_from_pruning(client: str, image: str) -> Command:
     """Return the resource that gives an image an extra tag, so that the agent never deletes it.
 
     The agent may have pulled the image before it came in a bundle. It keeps such an image only if that has a tag from
@@ -405,7 +413,7 @@ class _Index:
         if self._system.manager == "dnf":
             table = "\n".join(answer.all("table"))
             # This includes the packages that would be removed, which the next line filters out.
-            rpms = {rpm.file for rpm in dnf.transaction(table)}
+            rpms = {rpm.file for rpm in dnf.parse_transaction_table(table)}
             files = sorted(file for file in rpms if f"{self._system.folder}/{file}" in self._members)
             return files, set(answer.all("unknown"))
 
@@ -424,7 +432,7 @@ class _Index:
         return debs
 
 
-def _locally(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _use_bundle_packages(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a step's resources with the bundle as the source of their packages, and without added repositories."""
     resources = (item for item in step.resources(cluster, host, facts) if not adds_repository(item))
     return [replace(item, local_source=SOURCE) if isinstance(item, Packages) else item for item in resources]
@@ -437,19 +445,21 @@ def adds_repository(item: Resource) -> bool:
     return isinstance(item, Command) and item.name.startswith("signing key of ")
 
 
-def _wanted(steps: Sequence[Step], cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, Packages]]:
+def _list_required_packages(
+    steps: Sequence[Step], cluster: Cluster, host: Host, facts: Facts
+) -> list[tuple[str, Packages]]:
     """Return the packages that a host must have after these steps, each with the title of what needs it."""
     requested: list[tuple[str, Packages]] = []
     for step in steps:
         if step.stage.components:
-            requested += requirements.titled(cluster, host, facts, step.stage.components)
+            requested += requirements.list_component_packages(cluster, host, facts, step.stage.components)
         else:
             resources = step.resources(cluster, host, facts)
             requested += [(step.stage.title, item) for item in resources if isinstance(item, Packages)]
     return requested
 
 
-def _members(needs: HostNeeds) -> list[str]:
+def _list_members(needs: HostNeeds) -> list[str]:
     """Return the paths, within the bundle, of the parts that a host needs."""
     return [*(f"{needs.system.folder}/{file}" for file in needs.packages), *(image.file for image in needs.images)]
 
@@ -459,6 +469,6 @@ def _runs_images(cluster: Cluster, host: Host, facts: Facts) -> bool:
     return host.has(Role.AGENT) and (docker_source(cluster, facts) != "none" or bool(facts.docker_engine.path))
 
 
-def _name(member: str) -> str:
+def _get_file_name(member: str) -> str:
     """Return the name that a part of the bundle has on the hosts."""
     return member.rpartition("/")[2]

@@ -12,9 +12,9 @@ import time
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
-from mesosctl.clients.answers import ShownSpec, decoded
+from mesosctl.clients.answers import ShownSpec, decode_answer
 from mesosctl.clients.specs import definition_of, is_pod
-from mesosctl.clients.state import AppState, states
+from mesosctl.clients.state import AppState, build_states
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Host, Role
 from mesosctl.operations.context import ClusterReader
@@ -23,7 +23,7 @@ from mesosctl.operations.dependents.listing import Listing
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
-from mesosctl.support.text import SHOWN, plural, some
+from mesosctl.support.text import SHOWN, list_some, plural
 from mesosctl.tasks.mesos.service import AGENT
 
 SETTLE_SECONDS = 180.0
@@ -51,7 +51,7 @@ class Shortfall(NamedTuple):
     """False if the app may well be working, because it is only unknown whether the ingress serves its URL."""
 
 
-def working(
+def select_working_apps(
     context: ClusterReader, before: Listing, *, named: Collection[str], lost: Collection[str]
 ) -> dict[str, AppState]:
     """Return the apps and pods that worked before the operation and must work after it, by id.
@@ -65,12 +65,12 @@ def working(
         return {}
 
     named = {*named, *(app for problem in accepted for app in problem.apps)}
-    apps = [app for app in _states(before).values() if _works(app) and app.id not in named]
-    doomed = _doomed_agents(context, lost)
+    apps = [app for app in _decode_states(before).values() if _is_working(app) and app.id not in named]
+    doomed = _find_agents_losing_tasks(context, lost)
     return {app.id: app for app in apps if doomed.isdisjoint(instance.host for instance in app.placed)}
 
 
-def _doomed_agents(context: ClusterReader, lost: Collection[str]) -> set[str]:
+def _find_agents_losing_tasks(context: ClusterReader, lost: Collection[str]) -> set[str]:
     """Return the host names of agents whose tasks will be stopped, or are gone without Marathon having noticed yet."""
     facts, agents = context.facts, context.cluster.with_role(Role.AGENT)
 
@@ -97,15 +97,15 @@ def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, w
     Raises MesosctlError if some do not work within `SETTLE_SECONDS`. If the only open question is whether the ingress
     serves some URLs, the wait ends with a warning after `REPORT_SECONDS`. The hosts in `without` are not asked.
     """
-    hosts = listing.marathon_hosts(context, without=without)
+    hosts = listing.select_marathon_hosts(context, without=without)
     if not (hosts and expected):
         return
 
     began, has_announced_wait = time.monotonic(), False
     pending = dict.fromkeys(expected, Shortfall("Marathon does not answer"))
     while True:
-        if current := listing.ask(context, hosts):
-            pending = _shortfalls(context, {id: expected[id] for id in pending}, _states(current))
+        if current := listing.fetch_listing(context, hosts):
+            pending = _find_shortfalls(context, {id: expected[id] for id in pending}, _decode_states(current))
         else:
             pending = dict.fromkeys(pending, Shortfall("Marathon does not answer"))
         if not pending:
@@ -113,19 +113,25 @@ def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, w
 
         waited = time.monotonic() - began
         if waited >= REPORT_SECONDS and not any(shortfall.is_certain for shortfall in pending.values()):
-            context.events.warn("\n".join(["warning: cannot tell whether these are still served:", *_lines(pending)]))
+            context.events.warn(
+                "\n".join(["warning: cannot tell whether these are still served:", *_format_shortfalls(pending)])
+            )
             return
         if waited >= SETTLE_SECONDS:
-            raise _failure(context, {id: shortfall for id, shortfall in pending.items() if shortfall.is_certain})
+            raise _make_broken_apps_error(
+                context, {id: shortfall for id, shortfall in pending.items() if shortfall.is_certain}
+            )
         if waited >= QUIET_SECONDS and not has_announced_wait:
             has_announced_wait = True
             context.events.warn(
-                "\n".join([f"Waiting up to {SETTLE_SECONDS:g} s for these to work again:", *_lines(pending)])
+                "\n".join(
+                    [f"Waiting up to {SETTLE_SECONDS:g} s for these to work again:", *_format_shortfalls(pending)]
+                )
             )
         time.sleep(POLL_SECONDS)
 
 
-def _shortfalls(
+def _find_shortfalls(
     context: ClusterReader, expected: Mapping[str, AppState], current: Mapping[str, AppState]
 ) -> dict[str, Shortfall]:
     """Return a shortfall for each expected app that does not work yet, by id.
@@ -133,12 +139,12 @@ def _shortfalls(
     Apps that somebody has destroyed, changed or scaled in the meantime are left out.
     """
     if destroyed := [id for id in expected if id not in current]:
-        context.events.warn(f"note: Marathon no longer has {some(destroyed, 'apps')}")
-    unchanged = (id for id in expected if id in current and _revision(current[id]) == _revision(expected[id]))
-    return {id: shortfall for id in unchanged if (shortfall := _shortfall(expected[id], current[id]))}
+        context.events.warn(f"note: Marathon no longer has {list_some(destroyed, 'apps')}")
+    unchanged = (id for id in expected if id in current and _read_revision(current[id]) == _read_revision(expected[id]))
+    return {id: shortfall for id in unchanged if (shortfall := _find_shortfall(expected[id], current[id]))}
 
 
-def _shortfall(before: AppState, now: AppState) -> Shortfall | None:
+def _find_shortfall(before: AppState, now: AppState) -> Shortfall | None:
     """Return why the app works less well now than before the operation, or None if it has recovered."""
     # Between two crashes, the app may look ready.
     if now.crash_loop:
@@ -166,13 +172,13 @@ def _shortfall(before: AppState, now: AppState) -> Shortfall | None:
     return Shortfall(f"{worst.url or 'its port'}: {worst.message}", is_certain=worst.state != UrlState.UNKNOWN)
 
 
-def _states(listed: Listing) -> dict[str, AppState]:
-    apps = (ShownSpec(decoded(app, AppAnswer, "Marathon"), app) for app in listed.apps)
-    pods = (ShownSpec(decoded(pod, PodAnswer, "Marathon"), pod) for pod in listed.pods)
-    return states([*apps, *pods])
+def _decode_states(listed: Listing) -> dict[str, AppState]:
+    apps = (ShownSpec(decode_answer(app, AppAnswer, "Marathon"), app) for app in listed.apps)
+    pods = (ShownSpec(decode_answer(pod, PodAnswer, "Marathon"), pod) for pod in listed.pods)
+    return build_states([*apps, *pods])
 
 
-def _works(app: AppState) -> bool:
+def _is_working(app: AppState) -> bool:
     """Whether an app or a pod has all its instances ready, and is not being deployed."""
     if app.deployments or (app.diagnosis and app.diagnosis.status != AppStatus.RUNNING):
         return False
@@ -181,7 +187,7 @@ def _works(app: AppState) -> bool:
     return 0 < app.wanted <= app.ready_count
 
 
-def _revision(app: AppState) -> object:
+def _read_revision(app: AppState) -> object:
     """Return a value that changes when somebody changes or scales the app.
 
     Draining an agent scales an app up and back down, which leaves the value as it was.
@@ -191,16 +197,16 @@ def _revision(app: AppState) -> object:
     return (app.spec.get("versionInfo") or {}).get("lastConfigChangeAt", app.version), app.wanted
 
 
-def _lines(pending: Mapping[str, Shortfall]) -> Iterator[str]:
+def _format_shortfalls(pending: Mapping[str, Shortfall]) -> Iterator[str]:
     for id in sorted(pending)[:SHOWN]:
         yield f"  - {id}: {pending[id].reason}"
     if len(pending) > SHOWN:
         yield f"  - and {len(pending) - SHOWN} more"
 
 
-def _failure(context: ClusterReader, broken: Mapping[str, Shortfall]) -> MesosctlError:
+def _make_broken_apps_error(context: ClusterReader, broken: Mapping[str, Shortfall]) -> MesosctlError:
     headline = f"{context.action} has made all its changes, but these apps worked before and do not now:"
     return MesosctlError(
-        "\n".join([headline, *_lines(broken)]),
+        "\n".join([headline, *_format_shortfalls(broken)]),
         fix="`mesosctl doctor` names the cause, and `mesosctl audit` the changes",
     )

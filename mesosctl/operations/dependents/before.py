@@ -91,18 +91,18 @@ class Loss(NamedTuple):
         more = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""
         return f"{self.withdrawal.what}: {', '.join(names[:_SHOWN])}{more}"
 
-    def refusal(self) -> Problem:
+    def to_refusal(self) -> Problem:
         apps = tuple(dependent.id for dependent in self.dependents)
         return Problem(self.withdrawal.id, (), str(self), self.withdrawal.fix, apps=apps, may_be_accepted=True)
 
 
 def uses_names(dependent: Dependent) -> bool:
-    return dependent.uses().names()
+    return dependent.uses().needs_names()
 
 
 def has_urls(dependent: Dependent) -> bool:
     """Whether the dependent uses the ingress. A Marathon before 0.4 lists no URLs, so the labels are checked too."""
-    return bool(dependent.urls) or dependent.uses().ingress_labels()
+    return bool(dependent.urls) or dependent.uses().has_ingress_labels()
 
 
 _NO_NAMES = Withdrawal(
@@ -119,43 +119,43 @@ _NO_INGRESS = Withdrawal(
 )
 
 
-def withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]:
+def find_withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]:
     """Return everything that the plan takes away, judging by the facts that were gathered from the hosts.
 
     Marathon is not asked, so some of these withdrawals may affect nobody.
     """
     selected_facts = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
     taken = [
-        *_announced(impact.applies or context.cluster, impact),
-        *_leaving_agents(context.cluster, impact),
-        *_authority(context.cluster, impact),
+        *_find_announced_withdrawals(impact.applies or context.cluster, impact),
+        *_find_leaving_agents_withdrawal(context.cluster, impact),
+        *_find_ca_withdrawal(context.cluster, impact),
     ]
 
     # Applying the inventory can take away more, but only in the stages that the operation runs.
     if cluster := impact.applies:
         if impact.includes(CONFIGURE):
             taken += [
-                *_secrets(cluster, selected_facts),
-                *_account(cluster, selected_facts),
-                *_former_agents(context, cluster),
+                *_find_secrets_withdrawal(cluster, selected_facts),
+                *_find_account_withdrawal(cluster, selected_facts),
+                *_find_former_agents_withdrawal(context, cluster),
             ]
-            taken += _relabelled_agents(context, cluster)
+            taken += _find_relabelled_agents_withdrawal(context, cluster)
         if impact.includes(NAMES.stage):
-            taken += _names(cluster, selected_facts)
+            taken += _find_names_withdrawal(cluster, selected_facts)
         if impact.includes(INGRESS.stage):
-            taken += _ingress(cluster, selected_facts)
+            taken += _find_ingress_withdrawal(cluster, selected_facts)
 
     return taken
 
 
-def losses(taken: Sequence[Withdrawal], listing: Listing) -> list[Loss]:
+def find_losses(taken: Sequence[Withdrawal], listing: Listing) -> list[Loss]:
     """Return a `Loss` for each withdrawal that affects at least one app, pod or job of the listing."""
-    dependents = list(_dependents(listing)) if taken else []
+    dependents = list(_list_dependents(listing)) if taken else []
     candidates = (Loss(withdrawal, list(filter(withdrawal.concerns, dependents))) for withdrawal in taken)
     return [loss for loss in candidates if loss.dependents]
 
 
-def _dependents(listing: Listing) -> Iterator[Dependent]:
+def _list_dependents(listing: Listing) -> Iterator[Dependent]:
     for app in listing.apps:
         # This avoids AppState, which would make even a run without changes import all of Marathon's model.
         urls = msgspec.convert((app.get("diagnosis") or {}).get("urls", ()), list[AppUrl])
@@ -166,10 +166,10 @@ def _dependents(listing: Listing) -> Iterator[Dependent]:
         yield Dependent(job["id"], f"job {job['id']}", job["run"])
 
 
-def _secrets(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+def _find_secrets_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal if Marathon supports secrets now, and will not with this cluster's settings."""
     has_secrets = any(facts.mesos.marathon and "secret_keys" in facts.mesos.marathon.flags for facts in hosts)
-    if has_secrets and "secret_keys" not in {**secret_keys.flags(cluster), **cluster.marathon.flags}:
+    if has_secrets and "secret_keys" not in {**secret_keys.build_flags(cluster), **cluster.marathon.flags}:
         yield Withdrawal(
             id=LOST_SECRETS,
             what="secrets will be turned off, so these cannot start new tasks",
@@ -187,18 +187,18 @@ class _Accounts(NamedTuple):
     """Whether apps in a group run as an account of that group instead."""
 
     @classmethod
-    def of(cls, flags: Mapping[str, str]) -> _Accounts:
+    def from_flags(cls, flags: Mapping[str, str]) -> _Accounts:
         return cls(flags.get("task_user") or flags.get("mesos_user") or "root", "group_users" in flags)
 
 
-def _account(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+def _find_account_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal if tasks without a `user` will run as another account than now.
 
     It affects those that write to a directory of their host. An agent gives a persistent volume to the new account, but
     never changes the owner of such a directory.
     """
-    new = _Accounts.of({**task_user.marathon_flags(cluster, bundled=True), **cluster.marathon.flags})
-    present = {_Accounts.of(facts.mesos.marathon.flags) for facts in hosts if facts.mesos.marathon}
+    new = _Accounts.from_flags({**task_user.marathon_flags(cluster, bundled=True), **cluster.marathon.flags})
+    present = {_Accounts.from_flags(facts.mesos.marathon.flags) for facts in hosts if facts.mesos.marathon}
     if new.shared == "root" or not present - {new}:
         return
     only_groups_change = all(accounts.shared == new.shared for accounts in present)
@@ -231,22 +231,22 @@ def _writes_to_host_as_default_user(definition: Json) -> bool:
     )
 
 
-def _leaving_agents(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
+def _find_leaving_agents_withdrawal(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
     """Yield an announced withdrawal for the agents that the operation removes from the cluster, if there are any."""
     if leaving := [host for host in cluster.with_role(Role.AGENT) if host.name in impact.leaving]:
-        yield replace(_without_agents(impact.applies or cluster, leaving), is_announced=True)
+        yield replace(_make_agents_withdrawal(impact.applies or cluster, leaving), is_announced=True)
 
 
-def _former_agents(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
+def _find_former_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
     """Yield a withdrawal for the selected hosts that run an agent now, but no longer have that role in the
     inventory.
     """
     surveyed = (host for host in context.limit.hosts if host.name in context.facts)
     if former := [host for host in surveyed if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)]:
-        yield _without_agents(cluster, former)
+        yield _make_agents_withdrawal(cluster, former)
 
 
-def _relabelled_agents(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
+def _find_relabelled_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
     """Yield a withdrawal if agents get another host name, other attributes or another fault domain.
 
     It affects the dependents whose placement constraints match such an agent now, and will not afterwards.
@@ -255,16 +255,19 @@ def _relabelled_agents(context: ClusterReader, cluster: Cluster) -> Iterator[Wit
     for host in context.limit.hosts:
         present = context.facts[host.name].mesos.agent if host.name in context.facts else None
         if present and present.started and host.has(Role.AGENT):
-            before, after = _as_listed(present.flags), _as_listed(agent_flags(cluster, host))
+            before, after = (
+                _describe_for_constraints(present.flags),
+                _describe_for_constraints(agent_flags(cluster, host)),
+            )
             if before != after:
                 changed[host.name] = before, after
     if not changed:
         return
 
-    from mesosctl.clients.master import agent_from  # most runs ask no API
+    from mesosctl.clients.master import parse_agent  # most runs ask no API
     from mesosctl.clients.placement import matches
 
-    agents = [(agent_from(before), agent_from(after)) for before, after in changed.values()]
+    agents = [(parse_agent(before), parse_agent(after)) for before, after in changed.values()]
 
     def loses_an_agent(dependent: Dependent) -> bool:
         return any(matches(dependent.definition, old) and not matches(dependent.definition, new) for old, new in agents)
@@ -280,16 +283,16 @@ def _relabelled_agents(context: ClusterReader, cluster: Cluster) -> Iterator[Wit
     )
 
 
-def _as_listed(flags: Mapping[str, str]) -> Json:
+def _describe_for_constraints(flags: Mapping[str, str]) -> Json:
     """Return the fields that constraints can test of an agent with these flags, as in the master's `/slaves`."""
     domain = None
     with suppress(ValueError):  # it is not set, or names a file
         domain = json.loads(flags.get("domain", ""))
-    attributes = offered.amounts(flags.get("attributes", ""))
+    attributes = offered.parse_amounts(flags.get("attributes", ""))
     return {"hostname": flags.get("hostname", ""), "attributes": attributes, "domain": domain}
 
 
-def _without_agents(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
+def _make_agents_withdrawal(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
     """Return the withdrawal of the agents on `hosts`. It affects dependents whose constraints allow no other agent."""
     names = [host.name for host in hosts]
     gone = [agent_hostname(cluster, host) for host in hosts]
@@ -311,13 +314,13 @@ def _without_agents(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
     )
 
 
-def _names(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+def _find_names_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal if a host serves DNS names and VIPs now, and no host will afterwards."""
     if any(NAMES.service in facts.enabled for facts in hosts) and not cluster.with_role(Role.NAMES):
         yield _NO_NAMES
 
 
-def _ingress(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+def _find_ingress_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal for the URLs that the ingress may stop serving, if a selected host runs it now.
 
     All URLs are lost if no host keeps the role. Otherwise only those outside the configured groups and ports are.
@@ -333,12 +336,12 @@ def _ingress(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
         id=LOST_URLS,
         what="the ingress will no longer have the group or the service port of these",
         fix="keep it in ingress.groups or ingress.service_ports, or change these definitions first",
-        concerns=lambda dependent: bool(dependent.urls) and dependent.uses().url_outside(settings, dependent.urls),
+        concerns=lambda dependent: bool(dependent.urls) and dependent.uses().would_lose_url(settings, dependent.urls),
         is_certain=False,
     )
 
 
-def _announced(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
+def _find_announced_withdrawals(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
     """Yield the withdrawals of DNS names and of the ingress, if the operation is meant to end that role.
 
     That is so if it announces the end of the role, or removes all hosts that have it.
@@ -349,7 +352,7 @@ def _announced(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
             yield replace(withdrawal, is_announced=True)
 
 
-def _authority(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
+def _find_ca_withdrawal(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
     """Yield a withdrawal if the operation replaces the CA that signs the certificates of the ingress's domains."""
     domains = cluster.settings(Ingress).domains
     if not (impact.replaces_authority and domains and cluster.with_role(Role.INGRESS)):
@@ -359,5 +362,5 @@ def _authority(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
         id=LOST_AUTHORITY,
         what="HTTPS clients that trust only the present authority will reject the new certificates of these",
         fix="add --pause, which stops while both authorities are valid, so that you can hand out the new ca.pem",
-        concerns=lambda dependent: dependent.uses().host_name_in(domains),
+        concerns=lambda dependent: dependent.uses().has_host_name_in(domains),
     )

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from mesosctl.clients.answers import ShownSpec, decoded
-from mesosctl.clients.state import AppState, states
+from mesosctl.clients.answers import ShownSpec, decode_answer
+from mesosctl.clients.state import AppState, build_states
 from mesosctl.engine.run import Run
 from mesosctl.model import Host
 from mesosctl.model.report import HostFailure
@@ -17,7 +17,7 @@ from mesosctl.operations.dependents import after, listing
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.shared.marathon_model.answers.status import AppAnswer
 from mesosctl.support.polling import wait_until
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 
 
 def restart_and_wait(
@@ -29,15 +29,15 @@ def restart_and_wait(
     case nothing is restarted, or if the apps do not recover in time. Otherwise returns None.
     """
     listed = wait_until(
-        lambda: listing.ask_in(run, marathons), timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS
+        lambda: listing.fetch_in_run(run, marathons), timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS
     )
     if not listed:
-        return _failure("Docker was not restarted: Marathon does not answer, and would not replace its tasks")
+        return _make_failure("Docker was not restarted: Marathon does not answer, and would not replace its tasks")
 
     # Note the ready tasks on this host, which the restart will kill.
     agent = run.facts[host.name].mesos.agent
     hostnames = {*host.aliases, agent.flags.get("hostname") if agent else None}
-    before = _docker_apps(listed)
+    before = _decode_docker_apps(listed)
     killed_tasks: set[str] = set()
     for app in before.values():
         for instance in app.instances:
@@ -48,27 +48,29 @@ def restart_and_wait(
     if not (killed_tasks and run.is_alive(host.name)):
         return None
 
-    recovering = _behind(before, before, killed_tasks)
+    recovering = _find_recovering_apps(before, before, killed_tasks)
 
     def have_recovered() -> bool:
-        if current := listing.ask_in(run, marathons):
-            recovering[:] = _behind(before, _docker_apps(current), killed_tasks)
+        if current := listing.fetch_in_run(run, marathons):
+            recovering[:] = _find_recovering_apps(before, _decode_docker_apps(current), killed_tasks)
         return not recovering
 
-    with run.waiting(host, f"new tasks of {some(recovering, 'apps')}"):
+    with run.waiting(host, f"new tasks of {list_some(recovering, 'apps')}"):
         if wait_until(have_recovered, timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS):
             return None
-    return _failure(
-        f"{some(recovering, 'apps')} did not recover within {after.SETTLE_SECONDS:g} s of the restart of Docker"
+    return _make_failure(
+        f"{list_some(recovering, 'apps')} did not recover within {after.SETTLE_SECONDS:g} s of the restart of Docker"
     )
 
 
-def _docker_apps(listed: Listing) -> dict[str, AppState]:
+def _decode_docker_apps(listed: Listing) -> dict[str, AppState]:
     apps = (app for app in listed.apps if (app.get("container") or {}).get("type") == "DOCKER")
-    return states(ShownSpec(decoded(app, AppAnswer, "Marathon"), app) for app in apps)
+    return build_states(ShownSpec(decode_answer(app, AppAnswer, "Marathon"), app) for app in apps)
 
 
-def _behind(before: Mapping[str, AppState], now: Mapping[str, AppState], killed_tasks: Collection[str]) -> list[str]:
+def _find_recovering_apps(
+    before: Mapping[str, AppState], now: Mapping[str, AppState], killed_tasks: Collection[str]
+) -> list[str]:
     """Return the ids of the apps that have not replaced their killed tasks yet.
 
     Marathon may still list a killed task as running, so such a task never counts as ready.
@@ -82,6 +84,6 @@ def _behind(before: Mapping[str, AppState], now: Mapping[str, AppState], killed_
     return sorted(recovering)
 
 
-def _failure(message: str) -> HostFailure:
+def _make_failure(message: str) -> HostFailure:
     fix = "`mesosctl doctor` names the cause. Fix it before you run this again, which continues with the other agents"
     return HostFailure(cause="apps-not-ready", message=message, fix=fix)

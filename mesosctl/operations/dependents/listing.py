@@ -17,7 +17,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.context import ClusterReader
-from mesosctl.tasks.common.local_http import document_in, packed
+from mesosctl.tasks.common.local_http import pack_output, unpack_ok_response
 from mesosctl.tasks.marathon import service
 from mesosctl.tasks.marathon.configuration import NAME as MARATHON
 from mesosctl.transport import TransportError
@@ -55,7 +55,7 @@ def may_run(facts: Facts, name: str) -> bool:
     return name in (facts.running if facts.init == "systemd" else facts.started)
 
 
-def marathon_hosts(context: ClusterReader, *, without: Collection[str]) -> list[Host]:
+def select_marathon_hosts(context: ClusterReader, *, without: Collection[str]) -> list[Host]:
     """Return the reachable Marathon hosts that are not in `without`, first those on which Marathon was running."""
     excluded = {*without, *context.unreachable}
     hosts = [host for host in context.cluster.with_role(Role.MARATHON) if host.name not in excluded]
@@ -64,43 +64,43 @@ def marathon_hosts(context: ClusterReader, *, without: Collection[str]) -> list[
     )
 
 
-def as_surveyed(context: ClusterReader, *, without: Collection[str], with_jobs: bool = False) -> Listing | None:
+def fetch_from_running(context: ClusterReader, *, without: Collection[str], with_jobs: bool = False) -> Listing | None:
     """Like `fetch_listing`, but ask only the Marathons that the gathered facts do not show to be stopped."""
     facts = context.facts
-    hosts = marathon_hosts(context, without=without) if has_run(context) else []
+    hosts = select_marathon_hosts(context, without=without) if has_run(context) else []
     candidates = [host for host in hosts if host.name not in facts or may_run(facts[host.name], MARATHON)]
-    return ask(context, candidates, with_jobs=with_jobs)
+    return fetch_listing(context, candidates, with_jobs=with_jobs)
 
 
-def ask(context: ClusterReader, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
+def fetch_listing(context: ClusterReader, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
     """Ask the Marathons on these hosts in turn, and return the first listing. Return None if none has a leader."""
     if not hosts:
         return None
     with context.on(*hosts).open_run() as run:
-        return ask_in(run, hosts, with_jobs=with_jobs)
+        return fetch_in_run(run, hosts, with_jobs=with_jobs)
 
 
-def ask_in(run: Run, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
+def fetch_in_run(run: Run, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
     """Like `fetch_listing`, but use the connections of a run that is already open."""
     for host in hosts:
-        program = _program(run.cluster, host, with_jobs=with_jobs)
+        program = _build_program(run.cluster, host, with_jobs=with_jobs)
         try:
             answer = ask_one(run, host, program, PrintedValues, timeout=_TIMEOUT)
         except TransportError:
             continue
-        if listing := _read(answer):
+        if listing := _parse_listing(answer):
             return listing
     return None
 
 
-def _program(cluster: Cluster, host: Host, *, with_jobs: bool) -> str:
+def _build_program(cluster: Cluster, host: Host, *, with_jobs: bool) -> str:
     """Return the shell program that requests the listing on a Marathon host, and prints it.
 
     Apps and pods are requested at the same time, but printed in turn, because long lines would get mixed up.
     """
 
     def get(path: str) -> str:
-        return f'"$({packed(service.get_path(cluster, host, path))})"'
+        return f'"$({pack_output(service.build_get_command(cluster, host, path))})"'
 
     lines = [f"tell pods {get(_PODS)} &", f"_apps={get(_APPS)}", "wait", 'tell apps "$_apps"']
     if with_jobs:
@@ -108,11 +108,11 @@ def _program(cluster: Cluster, host: Host, *, with_jobs: bool) -> str:
     return "".join(f"{line}\n" for line in lines)
 
 
-def _read(answer: PrintedValues) -> Listing | None:
+def _parse_listing(answer: PrintedValues) -> Listing | None:
     """Return the listing that the host's program has printed, or None if the apps or the pods are missing."""
-    apps, pods = document_in(answer.first("apps")), document_in(answer.first("pods"))
+    apps, pods = unpack_ok_response(answer.first("apps")), unpack_ok_response(answer.first("pods"))
     if not (isinstance(apps, dict) and isinstance(apps.get("apps"), list) and isinstance(pods, list)):
         return None
     # The Marathon of earlier releases has no jobs.
-    jobs = document_in(answer.first("jobs"))
+    jobs = unpack_ok_response(answer.first("jobs"))
     return Listing(apps=apps["apps"], pods=pods, jobs=jobs if isinstance(jobs, list) else ())

@@ -40,19 +40,19 @@ class Dependents:
 
         Raises RefusedError for a loss that is not the purpose of the operation, unless the operator has accepted it.
         """
-        withdrawn = before.withdrawals(self.context, self.impact)
+        withdrawn = before.find_withdrawals(self.context, self.impact)
         if not withdrawn:
             return
 
         is_certain = any(withdrawal.is_certain for withdrawal in withdrawn)
-        self._ask(with_jobs=is_certain)
+        self._fetch_listing(with_jobs=is_certain)
         if self._listing is None:
             if is_certain and listing.has_run(self.context):
                 self.losses = ["Marathon does not answer, so the apps and jobs that this concerns are unknown"]
             return
 
-        losses = before.losses(withdrawn, self._listing)
-        unannounced = (loss.refusal() for loss in losses if not loss.withdrawal.is_announced)
+        losses = before.find_losses(withdrawn, self._listing)
+        unannounced = (loss.to_refusal() for loss in losses if not loss.withdrawal.is_announced)
         refuse(unannounced, self.context.accepted)
         self._named = {dependent.id for loss in losses for dependent in loss.dependents}
         self.losses = list(map(str, losses))
@@ -67,7 +67,7 @@ class Dependents:
             return None
 
         if afresh or not self._is_asked:
-            self._ask(with_jobs=False)
+            self._fetch_listing(with_jobs=False)
         is_silent = self._listing is None and listing.has_run(self.context)
         if is_silent:
             self.context.events.warn("note: Marathon does not answer, so its apps will not be checked afterwards")
@@ -89,7 +89,9 @@ class Dependents:
 
         from mesosctl.operations.dependents import after  # a run without changes does not import Marathon's model
 
-        expected = after.working(context, earlier, named={*self._named, *self.impact.interrupted}, lost=self.lost)
+        expected = after.select_working_apps(
+            context, earlier, named={*self._named, *self.impact.interrupted}, lost=self.lost
+        )
         if edited_cluster:
             context = context.with_cluster(edited_cluster)
         after.await_working(context, expected, without={*self.lost, *self.impact.leaving})
@@ -102,9 +104,9 @@ class Dependents:
             # A stopped cluster has no tasks to replace, so it does not need Marathon for the restart.
             restart()
             return None
-        marathons = listing.marathon_hosts(self.context, without=self.lost)
+        marathons = listing.select_marathon_hosts(self.context, without=self.lost)
         return docker_tasks.restart_and_wait(marathons, run, host, restart)
 
-    def _ask(self, *, with_jobs: bool) -> None:
-        self._listing = listing.as_surveyed(self.context, without=self.lost, with_jobs=with_jobs)
+    def _fetch_listing(self, *, with_jobs: bool) -> None:
+        self._listing = listing.fetch_from_running(self.context, without=self.lost, with_jobs=with_jobs)
         self._is_asked = True

@@ -53,7 +53,7 @@ def execute(run: Run, command: str, on_line: OnLine) -> dict[str, ExecResult]:
         if outcome.status:
             raise TransportError(EXIT_STATUS, f"exited with status {outcome.status}", host=host.name)
 
-    audit.begin(run.cluster, run.report, run.mask)
+    audit.record_begin(run.cluster, run.report, run.mask)
     started = time.monotonic()
     try:
         run.on_hosts("exec", run.alive, work)
@@ -64,5 +64,5 @@ def execute(run: Run, command: str, on_line: OnLine) -> dict[str, ExecResult]:
         raise
     finally:
         run.report.seconds = time.monotonic() - started
-        audit.end(run.cluster, run.report, run.mask, error)
+        audit.record_end(run.cluster, run.report, run.mask, error)
     return outcomes

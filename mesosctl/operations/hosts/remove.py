@@ -20,13 +20,13 @@ from mesosctl.clients.volumes import Task
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.private_files import state_folder
+from mesosctl.model.private_files import lock_state_folder
 from mesosctl.model.report import Report
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import workflow
-from mesosctl.operations.access.keys import locked_out
-from mesosctl.operations.agents.drain import TIMEOUT, draining, move_tasks
-from mesosctl.operations.agents.workloads_at_risk import at_stake
+from mesosctl.operations.access.keys import find_locked_out_hosts
+from mesosctl.operations.agents.drain import TIMEOUT, move_tasks, open_drain
+from mesosctl.operations.agents.workloads_at_risk import list_workloads_at_risk
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.apps.volume_plan import VolumePlan
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, plan_steps
@@ -35,7 +35,7 @@ from mesosctl.operations.preconditions import require_quorum_without
 from mesosctl.operations.setup import reset
 from mesosctl.operations.storage import kept_volumes, volume_moves
 from mesosctl.operations.storage.kept_volumes import KeptVolume
-from mesosctl.operations.storage.volume_data import Meter, unmetered
+from mesosctl.operations.storage.volume_data import Meter, show_no_progress
 from mesosctl.operations.upgrade import implicit
 from mesosctl.operations.upgrade.implicit import ImplicitUpgrade
 from mesosctl.support.addresses import is_address
@@ -106,7 +106,7 @@ class Remove(Operation[Departure, Outcome]):
     force: bool = False
     timeout: float = TIMEOUT
     delete_volumes: bool = False
-    meter: Meter = unmetered
+    meter: Meter = show_no_progress
     """Reports the progress of copying a volume."""
     inventory: bytes | None = None
     """The text of the inventory with the host, if the file no longer lists it."""
@@ -115,14 +115,14 @@ class Remove(Operation[Departure, Outcome]):
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return [host for host in context.cluster.hosts if not (self.force and host.name == self.host.name)]
 
-    def lost(self) -> Sequence[str]:
+    def list_lost_hosts(self) -> Sequence[str]:
         return [self.host.name] if self.force else []
 
     def preconditions(self) -> Sequence[Precondition]:
         return [require_quorum_without(self.host.name)]
 
     def plan(self, context: ClusterReader) -> Departure:
-        return departure(
+        return plan_departure(
             context, self.host, force=self.force, delete_volumes=self.delete_volumes, inventory=self.inventory
         )
 
@@ -130,7 +130,7 @@ class Remove(Operation[Departure, Outcome]):
         return Impact(applies=context.cluster, leaving=[plan.host.name], interrupted=plan.interrupted)
 
     def apply(self, plan: Departure, context: ClusterWriter) -> Outcome:
-        depart(context, plan, self.timeout, self.meter)
+        remove_host(context, plan, self.timeout, self.meter)
         return Outcome()
 
 
@@ -156,14 +156,14 @@ class FinishDeparture(Operation[Update, Outcome]):
 
         # Even if no host differs, `apply` must run to delete the departure marker. That needs no confirmation.
         plan = replace(plan, pending=True, question=plan.question if plan.pending else "")
-        return replace(plan, upgrade=upgrade_of(context, plan.report))
+        return replace(plan, upgrade=plan_implicit_upgrade(context, plan.report))
 
     def apply(self, plan: Update, context: ClusterWriter) -> Outcome:
         update_other_hosts(context, self.name)
         return Outcome()
 
 
-def departure(
+def plan_departure(
     context: ClusterReader,
     host: Host,
     *,
@@ -180,7 +180,7 @@ def departure(
     path = context.cluster.path
     text = edit.without_host(path, host.name, inventory)
     if force:
-        text = edit.with_lost_host(path, text, address_of(host))
+        text = edit.with_lost_host(path, text, require_ip_address(host))
 
     after = context.with_inventory(text)
     plan = Departure(
@@ -195,14 +195,14 @@ def departure(
     # Try out the cleanup of the leaving host, and plan the move of its tasks.
     if not force:
         leaving_context = context.on(host).accepting("zookeeper-members")  # it will have left the ensemble by then
-        steps = reset.steps(leaving_context.limit, data=True, keep_access=frozenset())
+        steps = reset.build_steps(leaving_context.limit, data=True, keep_access=frozenset())
         report = leaving_context.dry_run_steps(steps, revert=True)
         raise_if_failed(report, f"if {host.name} is permanently lost, add --force")
         plan = replace(
             plan, changes=[*plan.changes, PlannedRun(leaving_context, steps, revert=True)], dry_runs=[report]
         )
         if host.has(Role.AGENT):
-            plan = _with_agent(plan, leaving_context, successor)
+            plan = _add_agent_to_plan(plan, leaving_context, successor)
 
     # Decide what happens to its persistent volumes.
     if force or delete_volumes:
@@ -212,11 +212,13 @@ def departure(
         plan = replace(plan, volumes=volumes, moves_volumes=True)
 
     # Find out what will change on the hosts that stay.
-    remaining_dry_run = dry_run_of(after)
-    return replace(plan, upgrade=upgrade_of(after, remaining_dry_run), dry_runs=[*plan.dry_runs, remaining_dry_run])
+    remaining_dry_run = dry_run_inventory(after)
+    return replace(
+        plan, upgrade=plan_implicit_upgrade(after, remaining_dry_run), dry_runs=[*plan.dry_runs, remaining_dry_run]
+    )
 
 
-def dry_run_of(context: ClusterReader) -> Report:
+def dry_run_inventory(context: ClusterReader) -> Report:
     """Return a report of what applying the inventory would change.
 
     A host that does not answer is no error here. The real run deals with it.
@@ -227,7 +229,7 @@ def dry_run_of(context: ClusterReader) -> Report:
     return report
 
 
-def upgrade_of(context: ClusterReader, dry_run: Report | None) -> ImplicitUpgrade | None:
+def plan_implicit_upgrade(context: ClusterReader, dry_run: Report | None) -> ImplicitUpgrade | None:
     """Return the change of version that applying the inventory would cause, or None if there is none.
 
     Such a change is announced instead of refused, because `upgrade` may itself be refused until a lost server has been
@@ -235,10 +237,10 @@ def upgrade_of(context: ClusterReader, dry_run: Report | None) -> ImplicitUpgrad
     """
     if not implicit.is_possible(context):
         return None
-    return implicit.planned(context, dry_run or dry_run_of(context), use_canary=False)
+    return implicit.plan_upgrade(context, dry_run or dry_run_inventory(context), use_canary=False)
 
 
-def _with_agent(plan: Departure, context: ClusterReader, successor: str) -> Departure:
+def _add_agent_to_plan(plan: Departure, context: ClusterReader, successor: str) -> Departure:
     """Return the plan with the tasks and volumes that the leaving agent holds, and with the moves of those tasks.
 
     The plan gets no moves if no master knows the agent, or if no master answers and the agent has no tasks.
@@ -247,7 +249,7 @@ def _with_agent(plan: Departure, context: ClusterReader, successor: str) -> Depa
         run.gather()
     raise_if_failed(run.report, AGAIN)
     agent = run.facts[plan.host.name].mesos
-    plan = replace(plan, holdings=at_stake(context))
+    plan = replace(plan, holdings=list_workloads_at_risk(context))
 
     try:
         with context.apis() as apis:
@@ -260,28 +262,28 @@ def _with_agent(plan: Departure, context: ClusterReader, successor: str) -> Depa
     if not is_registered:
         return plan
 
-    with draining(context, plan.host) as drain:
+    with open_drain(context, plan.host) as drain:
         return replace(plan, moves=drain.plan(successor))
 
 
-def depart(context: ClusterWriter, plan: Departure, timeout: float, meter: Meter) -> None:
+def remove_host(context: ClusterWriter, plan: Departure, timeout: float, meter: Meter) -> None:
     """Carry out the plan: empty the agent, clean up the host, edit the inventory, and reconfigure the other hosts."""
     host = plan.host
     if plan.force:
-        abandon(context, plan)
+        abandon_lost_host(context, plan)
         return
 
     if host.has(Role.AGENT):
         _empty_agent(context, plan, timeout, meter)
     _leave_ensemble(context, host)
-    _undo(context.on(host), host, plan.kept)
+    _clean_up_host(context.on(host), host, plan.kept)
     update_other_hosts(write_inventory(context, host.name, plan.inventory), host.name)
 
 
-def abandon(context: ClusterWriter, plan: Departure) -> None:
+def abandon_lost_host(context: ClusterWriter, plan: Departure) -> None:
     """Remove a lost host without contacting it: give up its volumes and its agent, and reconfigure the other hosts."""
     host = plan.host
-    names = volume_moves.hostnames(context.cluster, host)
+    names = volume_moves.list_agent_hostnames(context.cluster, host)
     try:
         volume_moves.give_up_volumes(context, host, names)
         has_given_up = True
@@ -318,7 +320,7 @@ def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter:
     # Stop rather than give up more volumes than the operator has confirmed.
     if plan.moves_volumes:
         volume_moves.plan_giving_up(context, host).check_against(plan.volumes, host.name, "run this again")
-    names = volume_moves.hostnames(context.cluster, host)
+    names = volume_moves.list_agent_hostnames(context.cluster, host)
     if plan.volumes.is_known:
         volume_moves.give_up_volumes(context, host, names)
     else:
@@ -349,13 +351,13 @@ def _leave_ensemble(context: ClusterWriter, leaving: Host) -> None:
     raise_if_failed(without_server.apply_steps(workflow.ensemble_steps()), AGAIN)
 
 
-def _undo(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume]) -> None:
+def _clean_up_host(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume]) -> None:
     """Undo everything that mesosctl has set up on the host, and delete its data except the `kept` volumes.
 
     The operator's SSH key stays if nobody could log in without it.
     """
-    without_other_login = locked_out(context)
-    steps = reset.steps(context.limit, data=True, keep_access=without_other_login)
+    without_other_login = find_locked_out_hosts(context)
+    steps = reset.build_steps(context.limit, data=True, keep_access=without_other_login)
     if kept:
         # Steps are undone from last to first, so this one runs when the agent has stopped, just before the deletion.
         steps.insert([step.stage for step in steps].index(reset.DATA) + 1, kept_volumes.build_step(kept))
@@ -371,7 +373,7 @@ def _undo(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume]) -> Non
 def update_other_hosts(context: ClusterWriter, name: str) -> None:
     """Apply the inventory, which no longer lists the host `name`, and delete that host's departure marker."""
     raise_if_failed(context.apply_steps(workflow.steps_for(context.limit), release_locks=True), AGAIN)
-    departure_marker(context.cluster, name).unlink(missing_ok=True)
+    get_departure_marker(context.cluster, name).unlink(missing_ok=True)
 
 
 def mark_gone(context: ClusterWriter, host: Host) -> None:
@@ -397,12 +399,12 @@ def cancel_drain(context: ClusterReader, host: Host) -> None:
     """Cancel an unfinished drain of the agent, for example because it was lost, and scale the apps back."""
     if not host.has(Role.AGENT):
         return
-    with draining(context, host) as drain:
+    with open_drain(context, host) as drain:
         if drain.is_unfinished:
             drain.undo()
 
 
-def departure_marker(cluster: Cluster, name: str) -> Path:
+def get_departure_marker(cluster: Cluster, name: str) -> Path:
     """Return the path of the file that exists while the host `name` is leaving the cluster."""
     return ClusterState(cluster.state_dir).departure_marker(name)
 
@@ -413,17 +415,17 @@ def write_inventory(context: ClusterWriter, leaving: str, text: bytes) -> Cluste
     The departure marker of the `leaving` host is created first. It lets the same command resume after an interruption,
     although the inventory then lists other hosts.
     """
-    with state_folder(ClusterState(context.cluster.state_dir)):
-        departure_marker(context.cluster, leaving).touch(mode=0o600)
+    with lock_state_folder(ClusterState(context.cluster.state_dir)):
+        get_departure_marker(context.cluster, leaving).touch(mode=0o600)
     return context.write_inventory(text)
 
 
 def has_left_inventory(cluster: Cluster, name: str) -> bool:
     """Whether an operation has deleted this host from the inventory, but stopped before it reconfigured the others."""
-    return not cluster.has_host(name) and departure_marker(cluster, name).exists()
+    return not cluster.has_host(name) and get_departure_marker(cluster, name).exists()
 
 
-def host_named(cluster: Cluster, name: str) -> Host:
+def require_host(cluster: Cluster, name: str) -> Host:
     """Return the inventory's host with this name. Raises UsageError if there is none."""
     if not cluster.has_host(name):
         known = ", ".join(host.name for host in cluster.hosts)
@@ -431,7 +433,7 @@ def host_named(cluster: Cluster, name: str) -> Host:
     return cluster.host(name)
 
 
-def address_of(host: Host) -> str:
+def require_ip_address(host: Host) -> str:
     """Return the IP address by which the other hosts know a host. Raises UsageError if none can resolve its name."""
     if not is_address(host.ip):
         fix = f"give it its `address` in {'host_settings' if host.name == host.entry else 'the inventory'} first"

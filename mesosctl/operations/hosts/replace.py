@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.inventory.gateways import forwarded_name
-from mesosctl.inventory.initial import GivenHost, targets
+from mesosctl.inventory.initial import GivenHost, parse_given_hosts
 from mesosctl.inventory.lists import name_of
 from mesosctl.model import Cluster, Host, Role, Ssh, learned
 from mesosctl.model.known_hosts import known_name
@@ -25,7 +25,7 @@ from mesosctl.operations.hosts import remove
 from mesosctl.operations.preconditions import require_quorum_without
 from mesosctl.operations.storage import volume_moves
 from mesosctl.support.addresses import is_address, is_loopback
-from mesosctl.transport.endpoint import destination
+from mesosctl.transport.endpoint import get_ssh_destination
 from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
 
 
@@ -53,13 +53,13 @@ class Replace(Operation[Succession, Outcome]):
         Raises UsageError if `new` cannot be used, for example because the inventory has it already.
         """
         self._removal = removal
-        self._new = _new_host(new, cluster, removal.host.name, was_swapped=bool(removal.inventory))
+        self._new = _parse_new_host(new, cluster, removal.host.name, was_swapped=bool(removal.inventory))
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
         return self._removal.hosts(context)
 
-    def lost(self) -> Sequence[str]:
-        return self._removal.lost()
+    def list_lost_hosts(self) -> Sequence[str]:
+        return self._removal.list_lost_hosts()
 
     def preconditions(self) -> Sequence[Precondition]:
         return [require_quorum_without(self._removal.host.name)]
@@ -67,17 +67,17 @@ class Replace(Operation[Succession, Outcome]):
     def plan(self, context: ClusterReader) -> Succession:
         """Plan the joining of the new host and the departure of the old one."""
         old, force = self._removal.host, self._removal.force
-        text = self._inventory(context.cluster)
+        text = self._edit_inventory(context.cluster)
         joined = context.with_inventory(text)
         new = joined.cluster.host(self._new.name)
 
         # The new host can be contacted now only if its SSH host key is trusted already.
-        host_keys = _unknown_keys(joined.cluster, new)
+        host_keys = _scan_unknown_keys(joined.cluster, new)
         if not host_keys:
-            joined.survey_hosts([new, *self._witnesses(joined)])
+            joined.survey_hosts([new, *self._select_resolving_servers(joined)])
             joined = joined.with_resolved_cluster()
-        joining = remove.dry_run_of(joined)
-        upgrade = remove.upgrade_of(joined, joining)
+        joining = remove.dry_run_inventory(joined)
+        upgrade = remove.plan_implicit_upgrade(joined, joining)
 
         if force:
             members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
@@ -86,7 +86,7 @@ class Replace(Operation[Succession, Outcome]):
                 host=old, force=True, inventory=text, zookeeper_members=members, volumes=volumes
             )
         else:
-            departure = self._departure(context, new, text)
+            departure = self._plan_departure(context, new, text)
         departure = replace(departure, upgrade=departure.upgrade or upgrade, dry_runs=[joining, *departure.dry_runs])
 
         question = f"Replace {old.name} by {new.name}?"
@@ -105,20 +105,20 @@ class Replace(Operation[Succession, Outcome]):
         store(joined.cluster, plan.host_keys)
 
         # Only a trusted host can be contacted, so the safety checks may see the new host here for the first time.
-        joined.lock_hosts([plan.new], self._witnesses(joined))
+        joined.lock_hosts([plan.new], self._select_resolving_servers(joined))
         joined = joined.with_resolved_cluster()
         if plan.host_keys:
             joined.check_steps(workflow.steps_for(joined.limit))
 
         if plan.departure.force:
-            remove.abandon(context, plan.departure)
+            remove.abandon_lost_host(context, plan.departure)
             return Outcome()
 
         joined = remove.write_inventory(context, old.name, plan.inventory)
         raise_if_failed(joined.apply_steps(workflow.steps_for(joined.limit)), remove.AGAIN)
 
         # Plan the departure again, now that the new host has joined. It must not lose more than the operator confirmed.
-        departure, fix = self._departure(joined, plan.new), f"see the new plan: mesosctl remove {old.name}"
+        departure, fix = self._plan_departure(joined, plan.new), f"see the new plan: mesosctl remove {old.name}"
         if departure.moves and plan.departure.moves:
             departure.moves.check_against(plan.departure.moves, old.name, fix)
         if departure.moves_volumes:
@@ -126,10 +126,10 @@ class Replace(Operation[Succession, Outcome]):
         for change in departure.changes:
             change.check()
 
-        remove.depart(joined, departure, self._removal.timeout, self._removal.meter)
+        remove.remove_host(joined, departure, self._removal.timeout, self._removal.meter)
         return Outcome()
 
-    def _witnesses(self, joined: ClusterReader) -> list[Host]:
+    def _select_resolving_servers(self, joined: ClusterReader) -> list[Host]:
         """Return the servers whose facts must be gathered again, because they have not looked up the new host's name
         yet.
 
@@ -139,11 +139,13 @@ class Replace(Operation[Succession, Outcome]):
             return []
         return [host for host in joined.cluster.hosts if host.is_server and host.name in joined.facts]
 
-    def _departure(self, context: ClusterReader, new: Host, inventory: bytes | None = None) -> remove.Departure:
+    def _plan_departure(self, context: ClusterReader, new: Host, inventory: bytes | None = None) -> remove.Departure:
         old, delete_volumes = context.cluster.host(self._removal.host.name), self._removal.delete_volumes
-        return remove.departure(context, old, delete_volumes=delete_volumes, inventory=inventory, successor=new.name)
+        return remove.plan_departure(
+            context, old, delete_volumes=delete_volumes, inventory=inventory, successor=new.name
+        )
 
-    def _inventory(self, cluster: Cluster) -> bytes:
+    def _edit_inventory(self, cluster: Cluster) -> bytes:
         """Return the text of the inventory with the new host. A lost old host is moved to `lost_hosts`."""
         old, force = self._removal.host, self._removal.force
         text = self._removal.inventory or edit.read(cluster.path)
@@ -165,16 +167,16 @@ class Replace(Operation[Succession, Outcome]):
         elif force:
             text = edit.without_host(cluster.path, old.name, text)
 
-        return edit.with_lost_host(cluster.path, text, remove.address_of(old)) if force else text
+        return edit.with_lost_host(cluster.path, text, remove.require_ip_address(old)) if force else text
 
 
-def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> GivenHost:
+def _parse_new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> GivenHost:
     """Parse the new host as it was given on the command line. Raises UsageError if it cannot be added.
 
     Its name and address must not be in the inventory yet, unless it was put there for this replacement: by an
     interrupted run, or by the operator. `was_swapped` means that the inventory file no longer lists the `old` host.
     """
-    [target] = targets([text], are_named_after_address=cluster.origins.has_lists)
+    [target] = parse_given_hosts([text], are_named_after_address=cluster.origins.has_lists)
     if (target.user, target.port) != (Ssh().user, Ssh().port) and not cluster.origins.has_lists:
         raise UsageError(
             "the new host uses the SSH login of the old one",
@@ -182,7 +184,7 @@ def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> Gi
         )
 
     # Several hosts can be behind one address that forwards an SSH port to each. The port then tells them apart.
-    destinations = {host.name: destination(host) for host in cluster.hosts}
+    destinations = {host.name: get_ssh_destination(host) for host in cluster.hosts}
     ports_at_address = {name: ssh.port for name, (address, ssh) in destinations.items() if address == target.address}
     is_forwarded = target.port != Ssh().port and bool(ports_at_address or is_loopback(target.address))
     if is_forwarded and target.name == name_of(target.address):
@@ -196,7 +198,7 @@ def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> Gi
     was_added = (
         conflicting == same_destination == {target.name}
         and target.name != old
-        and (was_swapped or remove.departure_marker(cluster, old).exists())
+        and (was_swapped or remove.get_departure_marker(cluster, old).exists())
     )
     if conflicting and not was_added:
         fix = f"specify a new host; to remove the old one without a replacement: mesosctl remove {old}"
@@ -204,7 +206,7 @@ def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> Gi
     return target
 
 
-def _unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
+def _scan_unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
     """Scan the host's SSH host keys, and return those that are not known yet.
 
     Raises MesosctlError if the host does not answer, or if its key differs from the known one.
@@ -214,11 +216,11 @@ def _unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
         if finding.problem:
             raise finding.problem
         if finding.state is State.CHANGED:
-            raise _changed_key(cluster, finding)
+            raise _make_changed_key_error(cluster, finding)
     return [finding for finding in findings if finding.state is State.UNKNOWN]
 
 
-def _changed_key(cluster: Cluster, finding: HostKeyScan) -> MesosctlError:
+def _make_changed_key_error(cluster: Cluster, finding: HostKeyScan) -> MesosctlError:
     """Return the error for a new host whose SSH host key differs from the known one.
 
     It does not suggest `hosts trust --replace`, which would not help because the inventory does not have the host yet.

@@ -33,10 +33,12 @@ class StopCluster(Operation[StopPlan, Outcome]):
 
     def plan(self, context: ClusterReader) -> StopPlan:
         cluster, hosts = context.cluster, context.limit.hosts
-        deadlines = while_stopped.deadlines(cluster, hosts, context.facts)
+        deadlines = while_stopped.describe_deadlines(cluster, hosts, context.facts)
         tasks = "Tasks will end unless they are back in time." if deadlines else "Tasks will keep running."
-        plan = plan_steps(context, services.stop_steps(), f"Stop these services of {cluster.name}? {tasks}")
-        return StopPlan(**plan.fields(), outages=list(while_stopped.outages(cluster, hosts)), deadlines=deadlines)
+        plan = plan_steps(context, services.make_stop_steps(), f"Stop these services of {cluster.name}? {tasks}")
+        return StopPlan(
+            **plan.fields(), outages=list(while_stopped.describe_outages(cluster, hosts)), deadlines=deadlines
+        )
 
     def impact(self, plan: StopPlan, context: ClusterReader) -> Impact:
         return Impact(is_watched=False)
@@ -45,13 +47,13 @@ class StopCluster(Operation[StopPlan, Outcome]):
         return Outcome(report=context.apply_steps(plan.steps, diff=context.diff, release_locks=True))
 
 
-def restarting(component: Component, selected: Sequence[Host]) -> StepsOperation:
+def make_restart_operation(component: Component, selected: Sequence[Host]) -> StepsOperation:
     """Return the operation that restarts a service. Raises UsageError if none of the hosts runs it."""
     hosts = [host.name for host in selected if host.has(component.role)]
     if not hosts:
         raise UsageError(f"no selected host runs {component.service}")
     return StepsOperation(
         action=f"restart {component.service}",
-        steps=[services.restart_step(component, secrets.token_hex(4))],
+        steps=[services.make_restart_step(component, secrets.token_hex(4))],
         question=f"Restart {component.service} on {host_list(hosts, 60)}?",
     )

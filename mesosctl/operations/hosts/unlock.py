@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from mesosctl.engine import probe
-from mesosctl.engine.lock import is_running_here, release_program
-from mesosctl.engine.lock_holder import FINISHING, Holder, by_run, locks_text
+from mesosctl.engine.lock import build_unlock_script, is_running_here
+from mesosctl.engine.lock_holder import FINISHING, Holder, describe_locks, group_by_run
 from mesosctl.engine.run import Run
 from mesosctl.errors import RefusedError
 from mesosctl.model import Host
@@ -60,14 +60,14 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
         texts = {host.name: answers[host.name].first("held_by") for host in run.alive}
         holders = {name: Holder.parse(text) for name, text in texts.items() if text}
 
-        for holder, _ in by_run(holders):
+        for holder, _ in group_by_run(holders):
             if is_running_here(holder):
                 raise RefusedError(
-                    f"{locks_text(holders)}\n  that run is still alive on this machine, as process {holder.client}",
+                    f"{describe_locks(holders)}\n  that run is still alive on this machine, as process {holder.client}",
                     fix="wait for it to finish, or stop it with Ctrl-C: it releases its locks itself",
                 )
         if any(holder.program for holder in holders.values()):
-            raise RefusedError(locks_text(holders), fix=FINISHING)
+            raise RefusedError(describe_locks(holders), fix=FINISHING)
 
         return UnlockPlan(pending=bool(holders), question=QUESTION, holders=holders, report=run.report)
 
@@ -75,7 +75,7 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
         """Release the locks that the plan has shown, and record each release as a change."""
         hosts = [host for host in context.limit.hosts if host.name in plan.holders]
         with context.on(*hosts).open_run() as run:
-            _release(run, plan.holders)
+            _release_locks(run, plan.holders)
         for host in run.alive:
             holder = plan.holders[host.name]
             context.record_change(f"lock of {holder.owner} (run {holder.run})", host.name)
@@ -88,9 +88,9 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
         return Unlocked(report=report, released=[host.name for host in run.alive])
 
 
-def _release(run: Run, holders: Mapping[str, Holder]) -> None:
+def _release_locks(run: Run, holders: Mapping[str, Holder]) -> None:
     """Release the locks of these holders. A lock that another run has taken since the plan stays."""
-    answers = probe.ask(run, "unlock", lambda host: release_program(holders[host.name].run))
+    answers = probe.ask(run, "unlock", lambda host: build_unlock_script(holders[host.name].run))
     for host in run.alive:
         if text := answers[host.name].first("held_by"):
             message = f"the run has since started {Holder.parse(text).work}; its lock will be released when that ends"

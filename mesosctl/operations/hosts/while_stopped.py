@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.settings.flag_values import seconds_of
-from mesosctl.support.text import duration, host_list, plural
+from mesosctl.settings.flag_values import parse_duration_seconds
+from mesosctl.support.text import format_duration, host_list, plural
 from mesosctl.tasks.mesos.patience import FOREVER_SECONDS
 from mesosctl.tasks.status import majority
 
@@ -22,11 +22,11 @@ USUAL_FAILOVER_SECONDS = 7 * 24 * 3600.0
 """The `failover_timeout` that is assumed for a Marathon whose flags give none."""
 
 
-def outages(cluster: Cluster, stopping: Sequence[Host]) -> Iterator[str]:
+def describe_outages(cluster: Cluster, stopping: Sequence[Host]) -> Iterator[str]:
     """Yield a message for each thing that clients and apps lose as soon as the services stop."""
-    if ingress := _names(stopping, Role.INGRESS):
+    if ingress := _list_names_with_role(stopping, Role.INGRESS):
         yield f"The ingress on {host_list(ingress, 60)} will stop serving the URLs and service ports of apps."
-    if names := _names(stopping, Role.NAMES):
+    if names := _list_names_with_role(stopping, Role.NAMES):
         yield (
             f"App names and VIPs will stop working on {host_list(names, 60)}. "
             "Tasks there will lose the databases and other apps that they reach that way."
@@ -34,28 +34,31 @@ def outages(cluster: Cluster, stopping: Sequence[Host]) -> Iterator[str]:
 
     if not _can_schedule(cluster, stopping):
         yield "Marathon will start no task or job, and replace none that ends."
-    elif agents := _names(stopping, Role.AGENT):
+    elif agents := _list_names_with_role(stopping, Role.AGENT):
         yield (
             f"The agents on {host_list(agents, 60)} will become unreachable. "
             "Marathon will then replace their instances without volumes, and kill the originals when they return."
         )
-    if _names(stopping, Role.AGENT):
+    if _list_names_with_role(stopping, Role.AGENT):
         yield "Stopped agents will not check the health of their tasks, nor rotate their logs."
-    if _names(stopping, Role.MONITORING):
+    if _list_names_with_role(stopping, Role.MONITORING):
         yield "Monitoring will stop recording metrics and sending alerts."
 
 
-def deadlines(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> list[str]:
+def describe_deadlines(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> list[str]:
     """Return a sentence for each time limit after which tasks are killed.
 
     The list is empty if all tasks keep running however long the stop lasts.
     """
-    return [*_without_agents(cluster, stopping, facts), *_without_marathon(cluster, stopping, facts)]
+    return [
+        *_describe_agent_deadlines(cluster, stopping, facts),
+        *_describe_marathon_deadline(cluster, stopping, facts),
+    ]
 
 
-def _without_agents(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> Iterator[str]:
+def _describe_agent_deadlines(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> Iterator[str]:
     """Yield sentences that say how long tasks survive without their agent, one for each `recovery_timeout` in use."""
-    agents = [name for name in _names(stopping, Role.AGENT) if name in facts]
+    agents = [name for name in _list_names_with_role(stopping, Role.AGENT) if name in facts]
     if agents and "disable_checkpoint" in cluster.marathon.flags:
         yield "Marathon's tasks will end with their agents, because marathon.flags has disable_checkpoint."
 
@@ -63,44 +66,46 @@ def _without_agents(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[s
     for name in agents:
         mesos = facts[name].mesos
         for task in mesos.tasks:
-            hosts_of_tasks[mesos.recovery_timeouts.get(task, _unrecorded_timeout(facts[name]))].append(name)
+            hosts_of_tasks[mesos.recovery_timeouts.get(task, _estimate_recovery_timeout(facts[name]))].append(name)
 
     for seconds, hosts in sorted(hosts_of_tasks.items()):
         if seconds < FOREVER_SECONDS:
             tasks = f"{plural(len(hosts), 'task')} on {host_list(list(dict.fromkeys(hosts)), 60)}"
-            yield f"{tasks} will end after {duration(seconds)} without an agent (recovery_timeout at their start)."
+            yield f"{tasks} will end after {format_duration(seconds)} without an agent (recovery_timeout at their start)."
 
 
-def _unrecorded_timeout(facts: Facts) -> float:
+def _estimate_recovery_timeout(facts: Facts) -> float:
     """Return the recovery timeout, in seconds, of a task for which the agent has recorded none.
 
     Apache Mesos or an earlier release has started such a task. The endless timeout was introduced later, so it cannot
     apply.
     """
     flag = facts.mesos.agent.flags.get("recovery_timeout", "") if facts.mesos.agent else ""
-    seconds = seconds_of(flag)
+    seconds = parse_duration_seconds(flag)
     return USUAL_RECOVERY_SECONDS if seconds is None or seconds >= FOREVER_SECONDS else seconds
 
 
-def _without_marathon(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> Iterator[str]:
+def _describe_marathon_deadline(
+    cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]
+) -> Iterator[str]:
     """Yield a sentence that says when the master will give up on a stopped Marathon, and kill its tasks.
 
     That happens only if all Marathons stop while a master can still lead.
     """
-    marathons = [facts[name].mesos.marathon for name in _names(stopping, Role.MARATHON) if name in facts]
-    if not marathons or _left(cluster, stopping, Role.MARATHON) or not _has_master(cluster, stopping):
+    marathons = [facts[name].mesos.marathon for name in _list_names_with_role(stopping, Role.MARATHON) if name in facts]
+    if not marathons or _count_remaining(cluster, stopping, Role.MARATHON) or not _has_master(cluster, stopping):
         return
 
     flags = (marathon.flags.get("failover_timeout", "") for marathon in marathons if marathon)
-    seconds = min(map(_failover_seconds, flags), default=FOREVER_SECONDS)
+    seconds = min(map(_parse_failover_timeout, flags), default=FOREVER_SECONDS)
     if seconds < FOREVER_SECONDS:
         yield (
-            f"After {duration(seconds)} without Marathon (failover_timeout), "
+            f"After {format_duration(seconds)} without Marathon (failover_timeout), "
             "the master will end all its tasks, and its volumes will be orphaned."
         )
 
 
-def _failover_seconds(flag: str) -> float:
+def _parse_failover_timeout(flag: str) -> float:
     try:
         return float(flag)
     except ValueError:
@@ -109,21 +114,21 @@ def _failover_seconds(flag: str) -> float:
 
 def _can_schedule(cluster: Cluster, stopping: Sequence[Host]) -> bool:
     """Whether tasks can still be started: a master can lead, and a Marathon stays if the cluster has any."""
-    has_marathon = _left(cluster, stopping, Role.MARATHON) or not cluster.with_role(Role.MARATHON)
+    has_marathon = _count_remaining(cluster, stopping, Role.MARATHON) or not cluster.with_role(Role.MARATHON)
     return bool(has_marathon) and _has_master(cluster, stopping)
 
 
 def _has_master(cluster: Cluster, stopping: Sequence[Host]) -> bool:
     """Whether a master can still lead: one stays, and so does a majority of the ZooKeeper servers."""
     servers = len(cluster.with_role(Role.ZOOKEEPER))
-    has_quorum = not servers or _left(cluster, stopping, Role.ZOOKEEPER) >= majority(servers)
-    return has_quorum and _left(cluster, stopping, Role.MASTER) > 0
+    has_quorum = not servers or _count_remaining(cluster, stopping, Role.ZOOKEEPER) >= majority(servers)
+    return has_quorum and _count_remaining(cluster, stopping, Role.MASTER) > 0
 
 
-def _left(cluster: Cluster, stopping: Sequence[Host], role: Role) -> int:
+def _count_remaining(cluster: Cluster, stopping: Sequence[Host], role: Role) -> int:
     """Return how many hosts with this role are not being stopped."""
-    return len(cluster.with_role(role)) - len(_names(stopping, role))
+    return len(cluster.with_role(role)) - len(_list_names_with_role(stopping, role))
 
 
-def _names(hosts: Sequence[Host], role: Role) -> list[str]:
+def _list_names_with_role(hosts: Sequence[Host], role: Role) -> list[str]:
     return [host.name for host in hosts if host.has(role)]

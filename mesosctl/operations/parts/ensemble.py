@@ -47,10 +47,10 @@ RESTARTS = {
 """Why the servers restart in each phase of a TLS change, as a dry run reports it."""
 
 
-def announce(run: ApplyingRun, changes: Sequence[MemberChange]) -> None:
+def announce_member_changes(run: ApplyingRun, changes: Sequence[MemberChange]) -> None:
     """Add to the report of a dry run which servers will join or leave, and in what order."""
     for number, change in enumerate(changes, 1):
-        names = ", ".join(_members(change.after))
+        names = ", ".join(_list_members(change.after))
         text = f"{'joins' if change.joins else 'leaves'}, step {number} of {len(changes)}; the members will be {names}"
         if change.host in run.report.hosts:
             result = Result(resource="ZooKeeper ensemble", status=Status.PENDING, message=text)
@@ -64,11 +64,11 @@ def change_members(run: ApplyingRun, cluster: Cluster, changes: Sequence[MemberC
     next run continues them.
     """
     for change in changes:
-        if not _Turn(run, change, mode).take():
+        if not _MembershipChange(run, change, mode).carry_out():
             # The server in question may not serve, whether it was joining or leaving. The rest of the run gets the
             # members without it.
             reached = change.before if change.joins else change.after
-            _tell(run, change.host, reached)
+            _note_unfinished_change(run, change.host, reached)
             return reached
     return cluster
 
@@ -78,13 +78,15 @@ def change_tls(run: ApplyingRun, cluster: Cluster, phases: Sequence[TlsPhase], m
 
     A dry run only reports the restarts.
     """
-    names = _members(cluster)
+    names = _list_members(cluster)
     for phase in phases:
         if not mode.write:
             result = Result(resource="ZooKeeper ensemble", status=Status.PENDING, message=f"restarts {RESTARTS[phase]}")
             for name in names:
                 run.stage_report(cluster.host(name), STAGE).results.append(result)
-        elif not _Servers(run, f"TLS {phase.name.lower()}", mode).bring_about(tls.in_phase(cluster, phase), names):
+        elif not _Reconfiguration(run, f"TLS {phase.name.lower()}", mode).configure_servers(
+            tls.with_phase(cluster, phase), names
+        ):
             for host in run.alive:
                 run.report.hosts[host.name].notes.append(
                     "the run stopped while ZooKeeper's TLS was being changed: fix what failed, then run this again"
@@ -93,16 +95,16 @@ def change_tls(run: ApplyingRun, cluster: Cluster, phases: Sequence[TlsPhase], m
     return True
 
 
-def _tell(run: ApplyingRun, host: str, reached: Cluster) -> None:
+def _note_unfinished_change(run: ApplyingRun, host: str, reached: Cluster) -> None:
     """Add a note to the host's report that lists the members which the ensemble has after a failed change."""
     if host in run.report.hosts:
-        names = ", ".join(_members(reached))
+        names = ", ".join(_list_members(reached))
         run.report.hosts[host].notes.append(
             f"the ZooKeeper ensemble has the members {names} for now: fix what failed, then run this again"
         )
 
 
-class _Servers:
+class _Reconfiguration:
     """Reconfigures ZooKeeper servers in extra stages of a run. `title` is part of the name of those stages."""
 
     def __init__(self, run: ApplyingRun, title: str, mode: Mode) -> None:
@@ -110,14 +112,14 @@ class _Servers:
         self._title = title
         self._mode = mode
 
-    def bring_about(self, cluster: Cluster, names: Sequence[str]) -> bool:
+    def configure_servers(self, cluster: Cluster, names: Sequence[str]) -> bool:
         """Configure the servers in `names` for `cluster`, and start or restart them in a safe order.
 
         Servers that have failed earlier in the run are skipped. Returns False if none is left, or if one fails now.
         """
         live_hosts = {name: cluster.host(name) for name in names if self._run.is_alive(name)}
         facts = self._run.facts
-        self._stage(
+        self._apply_stage(
             cluster,
             {
                 name: [
@@ -130,28 +132,28 @@ class _Servers:
 
         # Check membership only once all servers have the new list. The first of two servers has no quorum without the
         # second, and a new server has no vote until the others know it.
-        if len(names) == len(_members(cluster)):
-            self._stage(cluster, {name: [_takes_part(cluster)] for name in live_hosts})
+        if len(names) == len(_list_members(cluster)):
+            self._apply_stage(cluster, {name: [_make_membership_check(cluster)] for name in live_hosts})
 
         # Restarts may have moved the leadership, and the next step decides by these facts.
-        self._look_again(cluster, live_hosts)
+        self._refresh_facts(cluster, live_hosts)
         return bool(live_hosts) and all(map(self._run.is_alive, live_hosts))
 
-    def _stage(self, cluster: Cluster, resources: Mapping[str, Sequence[Resource]]) -> None:
+    def _apply_stage(self, cluster: Cluster, resources: Mapping[str, Sequence[Resource]]) -> None:
         """Apply these resources, given by host name, restarting the servers in an order that keeps the quorum."""
         stage = StageRun(
             run=self._run, name=f"{STAGE} {self._title}", resources=resources, mode=self._mode, is_last=False
         )
-        with self._running_on(cluster):
+        with self._use_cluster(cluster):
             stage.apply(quorum_role=Role.ZOOKEEPER)
 
-    def _look_again(self, cluster: Cluster, names: Collection[str]) -> None:
+    def _refresh_facts(self, cluster: Cluster, names: Collection[str]) -> None:
         hosts = [cluster.host(name) for name in names if self._run.is_alive(name)]
-        with self._running_on(cluster):
+        with self._use_cluster(cluster):
             self._run.facts.update(self._run.facts_of(hosts))
 
     @contextmanager
-    def _running_on(self, cluster: Cluster) -> Iterator[None]:
+    def _use_cluster(self, cluster: Cluster) -> Iterator[None]:
         """Let the run see an intermediate ensemble in place of the declared one."""
         declared, self._run.cluster = self._run.cluster, cluster
         try:
@@ -160,61 +162,61 @@ class _Servers:
             self._run.cluster = declared
 
 
-class _Turn(_Servers):
+class _MembershipChange(_Reconfiguration):
     """Adds or removes one server, in an order that keeps the quorum."""
 
     def __init__(self, run: ApplyingRun, change: MemberChange, mode: Mode) -> None:
         super().__init__(run, str(change), mode)
         self._change = change
 
-    def take(self) -> bool:
+    def carry_out(self) -> bool:
         """Make the change, and return whether all servers take part in the ensemble afterwards."""
         before, after, host = self._change.before, self._change.after, self._change.host
-        members = _members(before)
+        members = _list_members(before)
         # The old members need a quorum first: a new server can copy the data only from a leader.
-        if not self._have_quorum(members) and not self.bring_about(before, members):
+        if not self._have_quorum(members) and not self.configure_servers(before, members):
             return False
 
         if self._change.joins:
             # The new server starts first. The longer list may need a larger majority, which the others alone would lack
             # while one of them restarts.
-            return self.bring_about(after, [host]) and self.bring_about(after, _members(after))
+            return self.configure_servers(after, [host]) and self.configure_servers(after, _list_members(after))
 
         stay = [name for name in members if name != host]
         # A lost server can neither hand over nor be stopped. The others only drop it from their lists.
         if not self._run.is_alive(host):
-            return self.bring_about(after, stay)
+            return self.configure_servers(after, stay)
 
         if len(stay) == 2:
             # Stop the leaving server first. A server whose list has two members cannot follow a leader whose list has
             # three. It would miss what is written meanwhile, and the other remaining server could not serve without it.
-            return self._retire(host) and self.bring_about(after, stay)
+            return self._retire_server(host) and self.configure_servers(after, stay)
 
         # A restarted server would not follow a leader that its new list lacks, and would stay out of the quorum.
         if len(stay) > 1 and self._run.facts[host].zookeeper.mode == "leader":
             server = service.resources(before, before.host(host), self._run.facts[host])
-            self._stage(before, {host: [_handed_over(), *server]})
+            self._apply_stage(before, {host: [_make_handover_command(), *server]})
         # The leaving server is stopped last, because servers with the old list may need its vote while another one
         # restarts.
-        return self.bring_about(after, stay) and self._retire(host)
+        return self.configure_servers(after, stay) and self._retire_server(host)
 
     def _have_quorum(self, members: Sequence[str]) -> bool:
         serving = [name for name in members if name in self._run.facts and self._run.facts[name].zookeeper.serves]
         return len(serving) >= majority(len(members))
 
-    def _retire(self, name: str) -> bool:
+    def _retire_server(self, name: str) -> bool:
         """Reconfigure the host so that it runs no ZooKeeper server, and return whether that succeeded."""
         after = self._change.after
-        self._stage(after, {name: configuration.resources(after, after.host(name), self._run.facts[name])})
-        self._look_again(after, [name])
+        self._apply_stage(after, {name: configuration.resources(after, after.host(name), self._run.facts[name])})
+        self._refresh_facts(after, [name])
         return self._run.is_alive(name)
 
 
-def _members(cluster: Cluster) -> list[str]:
+def _list_members(cluster: Cluster) -> list[str]:
     return [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
 
 
-def _handed_over() -> Command:
+def _make_handover_command() -> Command:
     """Return a resource that makes ZooKeeper restart, so that the other servers elect another leader meanwhile."""
     return Command(
         name="leadership handover",
@@ -224,8 +226,8 @@ def _handed_over() -> Command:
     )
 
 
-def _takes_part(cluster: Cluster) -> Command:
+def _make_membership_check(cluster: Cluster) -> Command:
     """Return a resource that waits until the server is a member of the quorum."""
-    check = f"{service.srvr(cluster)} | grep -q '^Mode: '"
+    check = f"{service.build_srvr_command(cluster)} | grep -q '^Mode: '"
     wait = f"for _ in $(seq {service.READY_TIMEOUT}); do ! {{ {check}; }} || exit 0; sleep 1; done"
     return Command(name="member of the ensemble", check=check, apply=f"{wait}; exit 1")

@@ -39,11 +39,11 @@ from mesosctl.engine import lock
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Keys, Secret
-from mesosctl.model.private_files import state_folder, write_private
-from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.model.private_files import lock_state_folder, write_private
+from mesosctl.model.state import ClusterState, read_lines_or_empty
 from mesosctl.shared.durable_folders import sync_folder
 from mesosctl.tasks.identity import servers
-from mesosctl.tasks.ssh.keys import key_of, revoked_lines
+from mesosctl.tasks.ssh.keys import extract_key, list_revoked_keys
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.serialization.ssh import SSHPrivateKeyTypes
@@ -55,13 +55,13 @@ TO_BE_MADE = Keys(
 """Placeholders that a dry run shows for keys that do not exist yet."""
 
 
-def ensure(cluster: Cluster) -> Keys:
+def ensure_keys(cluster: Cluster) -> Keys:
     """Return the cluster's keys, and create those that do not exist yet."""
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         for path in (state.operator_key, state.node_key):
-            _ensure(path, cluster.name)
-        return _keys(state)
+            _ensure_key_pair(path, cluster.name)
+        return _load_keys(state)
 
 
 def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
@@ -75,68 +75,70 @@ def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: 
     # Another control machine has been here first, so only take over the nodes' key from the masters.
     if not keys.operator_public and any(host.ssh.operator_keys for host in facts.values()):
         keys = replace(keys, node_public=keys.node_public or TO_BE_MADE.node_public)
-        keys = shared(replace(cluster, keys=keys), facts, store=store)
+        keys = merge_keys_from_hosts(replace(cluster, keys=keys), facts, store=store)
         return keys if keys.node_private else replace(keys, node_public="", leaves_node_key=True)
 
     if store:
-        keys = ensure(cluster)
-    return shared(replace(cluster, keys=keys if keys.operator_public else TO_BE_MADE), facts, store=store)
+        keys = ensure_keys(cluster)
+    return merge_keys_from_hosts(
+        replace(cluster, keys=keys if keys.operator_public else TO_BE_MADE), facts, store=store
+    )
 
 
 def needs_own_key(cluster: Cluster) -> bool:
     """Whether this machine's operator's key must be replaced: it was imported from another machine, or is revoked."""
-    return is_borrowed(cluster) or _is_among(cluster, revoked_lines(cluster).splitlines())
+    return is_borrowed(cluster) or _is_operator_key_among(cluster, list_revoked_keys(cluster).splitlines())
 
 
 def is_borrowed(cluster: Cluster) -> bool:
     """Whether this machine's operator's key was imported from another control machine."""
-    return _is_among(cluster, lines_of(ClusterState(cluster.state_dir).borrowed_key))
+    return _is_operator_key_among(cluster, read_lines_or_empty(ClusterState(cluster.state_dir).borrowed_key))
 
 
-def _is_among(cluster: Cluster, lines: list[str]) -> bool:
-    return bool(cluster.keys.operator_public) and key_of(cluster.keys.operator_public) in map(key_of, lines)
+def _is_operator_key_among(cluster: Cluster, lines: list[str]) -> bool:
+    return bool(cluster.keys.operator_public) and extract_key(cluster.keys.operator_public) in map(extract_key, lines)
 
 
-def stage_own(cluster: Cluster) -> Keys:
+def stage_operator_key(cluster: Cluster) -> Keys:
     """Create a successor of the operator's key only, and return the keys with the successor as the operator's key."""
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
-        _ensure(state.node_key, cluster.name)
-        _ensure(_successor(state.operator_key), cluster.name)
-        return replace(_keys(state), operator_public=_public(_successor(state.operator_key)))
+    with lock_state_folder(state):
+        _ensure_key_pair(state.node_key, cluster.name)
+        _ensure_key_pair(_successor_path(state.operator_key), cluster.name)
+        return replace(_load_keys(state), operator_public=_read_public_half(_successor_path(state.operator_key)))
 
 
-def adopt_own(cluster: Cluster) -> None:
+def adopt_operator_key(cluster: Cluster) -> None:
     """Put the key from `stage_operator_key` in place of the present one.
 
     The previous key is not revoked, because the machine from which it was imported still needs it.
     """
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
-        _succeed(state.operator_key, cluster.name)
+    with lock_state_folder(state):
+        _adopt_successor(state.operator_key, cluster.name)
 
 
-def present(cluster: Cluster) -> Keys:
+def read_keys(cluster: Cluster) -> Keys:
     """Return the keys in use. Their fields are empty if there are none."""
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
-        return _keys(state)
+    with lock_state_folder(state):
+        return _load_keys(state)
 
 
-def stage(cluster: Cluster) -> Keys:
+def stage_rotation(cluster: Cluster) -> Keys:
     """Create the successors of both keys, unless an interrupted rotation has left some.
 
     Returns the keys in use, but each public field has two lines: the present key and its successor.
     """
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         for path in (state.operator_key, state.node_key):
-            _ensure(path, cluster.name)
-            _ensure(_successor(path), cluster.name)
+            _ensure_key_pair(path, cluster.name)
+            _ensure_key_pair(_successor_path(path), cluster.name)
         return replace(
-            _keys(state),
-            operator_public=f"{_public(state.operator_key)}\n{_public(_successor(state.operator_key))}",
-            node_public=f"{_public(state.node_key)}\n{_public(_successor(state.node_key))}",
+            _load_keys(state),
+            operator_public=f"{_read_public_half(state.operator_key)}\n{_read_public_half(_successor_path(state.operator_key))}",
+            node_public=f"{_read_public_half(state.node_key)}\n{_read_public_half(_successor_path(state.node_key))}",
         )
 
 
@@ -144,39 +146,39 @@ def staged_operator_key(cluster: Cluster) -> Path:
     """Return the path of the private half of the operator's staged key, so that it can be tried before it is
     adopted.
     """
-    return _successor(ClusterState(cluster.state_dir).operator_key)
+    return _successor_path(ClusterState(cluster.state_dir).operator_key)
 
 
-def adopt(cluster: Cluster) -> Keys:
+def adopt_staged_keys(cluster: Cluster) -> Keys:
     """Put the staged keys in place of the present ones, record the old ones as replaced, and return the new ones."""
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         for path in (state.operator_key, state.node_key):
-            if _successor(path).exists():
-                _note_replaced(state, _public(path))
-                _succeed(path, cluster.name)
-        return _keys(state)
+            if _successor_path(path).exists():
+                _note_replaced(state, _read_public_half(path))
+                _adopt_successor(path, cluster.name)
+        return _load_keys(state)
 
 
-def shared(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
+def merge_keys_from_hosts(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
     """Return the cluster's keys, completed with what the hosts know.
 
     This adds the revoked keys and the keys of other operators, and chooses the nodes' key. This machine's own nodes'
     key wins if a master has it. Otherwise the one that most masters have is used, and `store` saves it in the state
     folder. A revoked key is never chosen, and a machine that has no nodes' key gets none.
     """
-    keys = replace(cluster.keys, replaced=revoked_lines(cluster), colleagues=_colleagues(cluster, facts))
-    replaced = {key_of(line) for line in keys.replaced.splitlines()}
+    keys = replace(cluster.keys, replaced=list_revoked_keys(cluster), colleagues=_find_colleague_keys(cluster, facts))
+    replaced = {extract_key(line) for line in keys.replaced.splitlines()}
 
     counts: Counter[str] = Counter()
     for host_facts in facts.values():
         # A master reports its key only if that differs from this machine's.
         is_own = host_facts.ssh.has_node_key and host_facts.ssh.node_key is None
-        if is_own and key_of(keys.node_public) not in replaced:
+        if is_own and extract_key(keys.node_public) not in replaced:
             return keys
         private = host_facts.ssh.node_key.reveal() if host_facts.ssh.node_key else ""
-        public = _public_of(private, cluster.name)
-        if public and key_of(public) not in replaced:
+        public = _derive_public_key(private, cluster.name)
+        if public and extract_key(public) not in replaced:
             counts[private] += 1
     if not counts or not keys.node_public:
         return keys
@@ -184,28 +186,28 @@ def shared(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys
     [(private, _)] = counts.most_common(1)
     if store:
         state = ClusterState(cluster.state_dir)
-        with state_folder(state):
+        with lock_state_folder(state):
             write_private(state.node_key, private)
-            _ensure(state.node_key, cluster.name)
+            _ensure_key_pair(state.node_key, cluster.name)
 
-    public = _public_of(private, cluster.name)
+    public = _derive_public_key(private, cluster.name)
     # During a rotation, the second line is the staged key, which must stay authorised.
     successors = keys.node_public.splitlines()[1:]
     return replace(keys, node_public="\n".join([public, *successors]), node_private=Secret("the masters", private))
 
 
-def revoked(cluster: Cluster) -> Keys:
+def mark_all_replaced(cluster: Cluster) -> Keys:
     """Return `Keys` in which no key is in use, and both the present and the staged keys count as replaced."""
-    keys, state = present(cluster), ClusterState(cluster.state_dir)
-    staged = [_public(_successor(path)) for path in (state.operator_key, state.node_key)]
+    keys, state = read_keys(cluster), ClusterState(cluster.state_dir)
+    staged = [_read_public_half(_successor_path(path)) for path in (state.operator_key, state.node_key)]
     return Keys(replaced="\n".join(filter(None, (keys.replaced, keys.operator_public, keys.node_public, *staged))))
 
 
-def public_key(key: str) -> str:
+def read_public_key(key: str) -> str:
     """Return the line of a public key that is given as text or as a path. Raises UsageError if it is no such key."""
     path = Path(key)
     text = (path.read_text(encoding="utf-8", errors="replace") if os.path.isfile(path) else key).strip()
-    if "\n" in text or not re.fullmatch(r"[\w.@-]+ AAAA\S+", key_of(text)):
+    if "\n" in text or not re.fullmatch(r"[\w.@-]+ AAAA\S+", extract_key(text)):
         raise UsageError("--operator is not an SSH public key", fix="copy its line from `mesosctl keys show`")
     return text
 
@@ -216,9 +218,9 @@ def revoke_operator(cluster: Cluster, key: str, *, store: bool = True) -> Keys:
     `key` is the text of that key or a path. With `store`, the revocation is also recorded in the state folder. Raises
     UsageError for this machine's own key.
     """
-    text = public_key(key)
+    text = read_public_key(key)
     state = ClusterState(cluster.state_dir)
-    if key_of(text) == key_of(_public(state.operator_key)):
+    if extract_key(text) == extract_key(_read_public_half(state.operator_key)):
         fix = "if a colleague has a copy of it from an export, replace it: mesosctl keys rotate"
         if needs_own_key(cluster):
             fix = "first give this machine a key of its own: mesosctl keys push"
@@ -226,35 +228,37 @@ def revoke_operator(cluster: Cluster, key: str, *, store: bool = True) -> Keys:
 
     if not store:
         return replace(cluster.keys, replaced="\n".join(filter(None, (cluster.keys.replaced, text))))
-    with state_folder(state):
+    with lock_state_folder(state):
         _note_replaced(state, text)
-        return _keys(state)
+        return _load_keys(state)
 
 
 def is_node_key(cluster: Cluster, facts: Mapping[str, Facts], line: str) -> bool:
     """Whether the masters or this machine use the public key in `line` as the nodes' key, and it is not revoked."""
     on_masters = (host.ssh.node_key.reveal() for host in facts.values() if host.ssh.node_key)
-    in_use = {cluster.keys.node_public, *(_public_of(private, cluster.name) for private in on_masters)}
-    return key_of(line) in map(key_of, in_use) and key_of(line) not in map(key_of, revoked_lines(cluster).splitlines())
+    in_use = {cluster.keys.node_public, *(_derive_public_key(private, cluster.name) for private in on_masters)}
+    return extract_key(line) in map(extract_key, in_use) and extract_key(line) not in map(
+        extract_key, list_revoked_keys(cluster).splitlines()
+    )
 
 
-def discard(cluster: Cluster) -> None:
+def discard_staged_keys(cluster: Cluster) -> None:
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         for path in (state.operator_key, state.node_key):
-            _remove(_successor(path))
+            _remove_key_pair(_successor_path(path))
 
 
-def remove(cluster: Cluster) -> None:
+def remove_keys(cluster: Cluster) -> None:
     """Delete all keys of the cluster from the control machine."""
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         for path in (state.operator_key, state.node_key):
-            _remove(path)
-            _remove(_successor(path))
+            _remove_key_pair(path)
+            _remove_key_pair(_successor_path(path))
 
 
-def _colleagues(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
+def _find_colleague_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
     """Return the operators' keys that all servers accept.
 
     A key that only some servers have is left out, because a server that was down may still have one that is no longer
@@ -265,15 +269,15 @@ def _colleagues(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]
     return tuple(line for line in accepted[0] if all(line in lines for lines in accepted)) if accepted else ()
 
 
-def _succeed(path: Path, cluster: str) -> None:
+def _adopt_successor(path: Path, cluster: str) -> None:
     """Put the staged successor of the key at `path` in its place."""
-    _successor(path).replace(path)
+    _successor_path(path).replace(path)
     sync_folder(path.parent)
-    _ensure(path, cluster)
-    _public_path(_successor(path)).unlink(missing_ok=True)
+    _ensure_key_pair(path, cluster)
+    _public_path(_successor_path(path)).unlink(missing_ok=True)
 
 
-def _ensure(path: Path, cluster: str) -> None:
+def _ensure_key_pair(path: Path, cluster: str) -> None:
     """Create a key pair if there is no private key, and the public key if it is missing or does not match."""
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
@@ -291,7 +295,7 @@ def _ensure(path: Path, cluster: str) -> None:
             "is not a private key", where=str(path), fix="restore it, or move it away and run: mesosctl keys push"
         ) from None
 
-    line = f"{_line(key, cluster)}\n"
+    line = f"{_format_public_key(key, cluster)}\n"
     if path.name.startswith(ClusterState(path.parent).operator_key.name):
         # Hosts have the keys of several operators, so the comment tells whose key this is.
         line = f"{line.strip()} {lock.owner()}\n"
@@ -299,17 +303,17 @@ def _ensure(path: Path, cluster: str) -> None:
         write_private(_public_path(path), line)
 
 
-def _public_of(private: str, cluster: str) -> str:
+def _derive_public_key(private: str, cluster: str) -> str:
     """Return the public half of a private key, or "" if the text is not a private key."""
     from cryptography.hazmat.primitives import serialization
 
     try:
-        return _line(serialization.load_ssh_private_key(private.encode(), password=None), cluster)
+        return _format_public_key(serialization.load_ssh_private_key(private.encode(), password=None), cluster)
     except ValueError:
         return ""
 
 
-def _line(key: SSHPrivateKeyTypes, cluster: str) -> str:
+def _format_public_key(key: SSHPrivateKeyTypes, cluster: str) -> str:
     from cryptography.hazmat.primitives import serialization
 
     public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
@@ -318,29 +322,29 @@ def _line(key: SSHPrivateKeyTypes, cluster: str) -> str:
 
 def _note_replaced(state: ClusterState, public: str) -> None:
     """Remember a revoked key, so that hosts that are offline now remove it once they are back."""
-    lines = _read(state.replaced_keys).splitlines()
+    lines = _read_text(state.replaced_keys).splitlines()
     if public and public not in lines:
         write_private(state.replaced_keys, "\n".join([*lines, public]) + "\n")
 
 
-def _keys(state: ClusterState) -> Keys:
+def _load_keys(state: ClusterState) -> Keys:
     return Keys(
-        operator_public=_public(state.operator_key),
-        node_public=_public(state.node_key),
-        node_private=_private(state.node_key),
-        replaced=_read(state.replaced_keys),
+        operator_public=_read_public_half(state.operator_key),
+        node_public=_read_public_half(state.node_key),
+        node_private=_read_private_half(state.node_key),
+        replaced=_read_text(state.replaced_keys),
     )
 
 
-def _public(path: Path) -> str:
-    return _read(_public_path(path))
+def _read_public_half(path: Path) -> str:
+    return _read_text(_public_path(path))
 
 
-def _read(path: Path) -> str:
+def _read_text(path: Path) -> str:
     return path.read_text(encoding="utf-8").strip() if path.exists() else ""
 
 
-def _private(path: Path) -> Secret | None:
+def _read_private_half(path: Path) -> Secret | None:
     return Secret(f"file:{path}", path.read_text(encoding="utf-8")) if path.exists() else None
 
 
@@ -348,10 +352,10 @@ def _public_path(path: Path) -> Path:
     return path.with_name(f"{path.name}.pub")
 
 
-def _successor(path: Path) -> Path:
+def _successor_path(path: Path) -> Path:
     return path.with_name(f"{path.name}.new")
 
 
-def _remove(path: Path) -> None:
+def _remove_key_pair(path: Path) -> None:
     for file in (path, _public_path(path)):
         file.unlink(missing_ok=True)

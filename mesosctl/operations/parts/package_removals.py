@@ -12,10 +12,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from mesosctl import tasks
-from mesosctl.engine.failure_causes import lost
+from mesosctl.engine.failure_causes import make_connection_lost_error
 from mesosctl.engine.host_program import Execute
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import TELL, script
+from mesosctl.engine.scripts import TELL, render_script
 from mesosctl.facts import Facts, PackageFacts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.extras import Extra
@@ -23,21 +23,23 @@ from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import assemble
 from mesosctl.resources.types import Packages, Resource
 
-SOFTWARE = tasks.stage("packages")
+SOFTWARE = tasks.get_stage("packages")
 """The stage that installs packages."""
 
 
-def with_packages(cluster: Cluster, host: Host, facts: Facts, execute: Execute, stage: tasks.Stage = SOFTWARE) -> Facts:
+def add_package_facts(
+    cluster: Cluster, host: Host, facts: Facts, execute: Execute, stage: tasks.Stage = SOFTWARE
+) -> Facts:
     """Return the host's facts, completed with what installing the stage's packages would do (`Extra.PACKAGES`).
 
     `execute` runs a program on the host. Raises TransportError.
     """
     packages = (item for item in tasks.resources_of(stage, cluster, host, facts) if isinstance(item, Packages))
     not_installed = [item for item in packages if not facts.installed_packages.issuperset(item.names)]
-    return replace(facts, packages=foresee(host, not_installed, execute))
+    return replace(facts, packages=predict_side_effects(host, not_installed, execute))
 
 
-def announce(run: Run) -> None:
+def announce_upgrades(run: Run) -> None:
     """Note in the report of a dry run which other packages will be upgraded, and what cannot be predicted."""
     for host in run.alive:
         if not Extra.PACKAGES.is_in(run.facts[host.name]):
@@ -52,21 +54,23 @@ def announce(run: Run) -> None:
             )
 
 
-def foresee(host: Host, packages: Sequence[Packages], execute: Execute) -> PackageFacts:
+def predict_side_effects(host: Host, packages: Sequence[Packages], execute: Execute) -> PackageFacts:
     """Ask a host what installing these packages would do. Raises MesosctlError."""
     if not packages:
         return PackageFacts()
     names = dict.fromkeys(name for item in packages for name in item.names)
     nonce = secrets.token_hex(8)
     answer = PrintedValues(nonce)
-    body = script("operations/parts/package_removals.sh", {"manager": packages[0].manager, "names": " ".join(names)})
-    execute(assemble([TELL, body], nonce=nonce, write=False), answer.line)
+    body = render_script(
+        "operations/parts/package_removals.sh", {"manager": packages[0].manager, "names": " ".join(names)}
+    )
+    execute(assemble([TELL, body], nonce=nonce, write=False), answer.add_line)
     if not answer.complete:
-        raise lost(host.name)
-    return read(answer)
+        raise make_connection_lost_error(host.name)
+    return parse_answer(answer)
 
 
-def read(answer: PrintedValues) -> PackageFacts:
+def parse_answer(answer: PrintedValues) -> PackageFacts:
     """Parse the output of `package_removals.sh`."""
     return PackageFacts(
         removed=tuple(answer.first("removed").split()),
@@ -76,7 +80,7 @@ def read(answer: PrintedValues) -> PackageFacts:
     )
 
 
-def permitted(resources: Sequence[Resource], facts: Facts) -> list[Resource]:
+def allow_predicted_removals(resources: Sequence[Resource], facts: Facts) -> list[Resource]:
     """Return the resources, with permission to remove the packages whose removal was predicted.
 
     If a run has passed the safety checks, the operator has accepted those removals.

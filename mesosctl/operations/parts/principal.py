@@ -39,23 +39,23 @@ def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
     Marathon by such a principal.
     """
     is_master_running = any(MASTER.service in facts.running for facts in run.facts.values())
-    if is_master_running and principal.former(cluster, run.facts) is not None:
+    if is_master_running and principal.find_former_principal(cluster, run.facts) is not None:
         return True
 
     results: list[Result] = []
 
     def look(host: Host) -> None:
-        known = principal.forgotten(cluster, host, run.facts[host.name])
+        known = principal.build_forget_command(cluster, host, run.facts[host.name])
         results.extend(run.dry_run(host, [known]).results.values())
 
     run.on_hosts(STAGE, [host for host in run.alive if host.has(Role.MASTER)], look, shown=False)
     return any(result.status is Status.PENDING for result in results)
 
 
-def announce(run: ApplyingRun, cluster: Cluster) -> None:
+def announce_change(run: ApplyingRun, cluster: Cluster) -> None:
     """Add to the report of a dry run what the change of the principal will do."""
     text = (
-        f"becomes {principal.declared(cluster) or 'none'}: Marathons and agents will stop, the leading master will "
+        f"becomes {principal.get_declared_principal(cluster) or 'none'}: Marathons and agents will stop, the leading master will "
         "restart, and all will start again. Tasks will keep running"
     )
     for host in run.alive:
@@ -64,45 +64,58 @@ def announce(run: ApplyingRun, cluster: Cluster) -> None:
             run.stage_report(host, STAGE).results.append(result)
 
 
-def change(run: ApplyingRun, cluster: Cluster) -> None:
+def change_principal(run: ApplyingRun, cluster: Cluster) -> None:
     """Restart the services in the order that lets Marathon register with its new principal.
 
     If a master, agent or Marathon host is missing from the run, nothing is changed and the Marathon hosts are marked as
     failed. A missing agent would tell the masters the old principal.
     """
     alive = {host.name for host in run.alive}
-    missing = [host.name for host in cluster.hosts if host.name not in alive and _takes_part(host)]
+    missing = [host.name for host in cluster.hosts if host.name not in alive and _is_involved(host)]
     if missing:
         for host in run.alive:
             if host.has(Role.MARATHON):
-                run.fail(host, STAGE, _held_back(missing))
+                run.fail(host, STAGE, _make_held_back_failure(missing))
         return
 
-    def started(stage: str, host: Host) -> list[Resource]:
-        return list(services.started(tasks.stage(stage)).resources(cluster, host, run.facts[host.name]))
+    def resources_to_start(stage: str, host: Host) -> list[Resource]:
+        return list(services.make_starting_step(tasks.get_stage(stage)).resources(cluster, host, run.facts[host.name]))
 
     # Stop the Marathons and the agents, and make the leading master forget the old principal.
-    _take(run, {host.name: [*_stopped(run, cluster, host), *_away(run, cluster, host)] for host in run.alive})
-    masters = [host for host in run.alive if host.has(Role.MASTER)]
-    _take(
+    _apply_resources(
         run,
         {
-            host.name: [principal.forgotten(cluster, host, run.facts[host.name]), *started(MASTER.stage, host)]
+            host.name: [*_resources_to_stop_marathon(run, cluster, host), *_resources_to_stop_agent(run, cluster, host)]
+            for host in run.alive
+        },
+    )
+    masters = [host for host in run.alive if host.has(Role.MASTER)]
+    _apply_resources(
+        run,
+        {
+            host.name: [
+                principal.build_forget_command(cluster, host, run.facts[host.name]),
+                *resources_to_start(MASTER.stage, host),
+            ]
             for host in masters
         },
     )
 
     # The agents may return only when Marathon has registered.
-    _take(run, {host.name: started(MARATHON.stage, host) for host in run.alive if host.has(Role.MARATHON)})
-    _take(run, {host.name: [principal.registered(cluster, host)] for host in masters})
-    _take(run, {host.name: [_BACK, *started(AGENT.stage, host)] for host in run.alive if host.has(Role.AGENT)})
+    _apply_resources(
+        run, {host.name: resources_to_start(MARATHON.stage, host) for host in run.alive if host.has(Role.MARATHON)}
+    )
+    _apply_resources(run, {host.name: [principal.build_registration_wait(cluster, host)] for host in masters})
+    _apply_resources(
+        run, {host.name: [_BACK, *resources_to_start(AGENT.stage, host)] for host in run.alive if host.has(Role.AGENT)}
+    )
 
 
-def _takes_part(host: Host) -> bool:
+def _is_involved(host: Host) -> bool:
     return any(host.has(role) for role in (Role.MASTER, Role.AGENT, Role.MARATHON))
 
 
-def _held_back(missing: Sequence[str]) -> HostFailure:
+def _make_held_back_failure(missing: Sequence[str]) -> HostFailure:
     return HostFailure(
         cause="held-back",
         message=f"Marathon keeps its principal: that changes on all hosts at once, and {', '.join(missing)} is missing",
@@ -110,15 +123,15 @@ def _held_back(missing: Sequence[str]) -> HostFailure:
     )
 
 
-def _take(run: ApplyingRun, resources: Mapping[str, Sequence[Resource]]) -> None:
+def _apply_resources(run: ApplyingRun, resources: Mapping[str, Sequence[Resource]]) -> None:
     StageRun(run=run, name=STAGE, resources=resources, mode=APPLY, is_last=False).apply()
 
 
-def _stopped(run: ApplyingRun, cluster: Cluster, host: Host) -> Sequence[Resource]:
-    return services.stop_step(MARATHON).resources(cluster, host, run.facts[host.name])
+def _resources_to_stop_marathon(run: ApplyingRun, cluster: Cluster, host: Host) -> Sequence[Resource]:
+    return services.make_stop_step(MARATHON).resources(cluster, host, run.facts[host.name])
 
 
-def _away(run: ApplyingRun, cluster: Cluster, host: Host) -> list[Resource]:
+def _resources_to_stop_agent(run: ApplyingRun, cluster: Cluster, host: Host) -> list[Resource]:
     """Return the commands that stop the host's agent, and that start it again after `ABSENCE` seconds.
 
     A background process makes that start, so it happens even if this run dies. Deleting the file `AWAY` cancels it.
@@ -128,7 +141,7 @@ def _away(run: ApplyingRun, cluster: Cluster, host: Host) -> list[Resource]:
     later = f'sleep {ABSENCE}; [ "$(cat {AWAY})" != $0 ] || {{ rm {AWAY}; {start}; }}'
     return [
         replace(item, apply=f"echo $$ >{AWAY}; setsid sh -c '{later}' $$ </dev/null >/dev/null 2>&1 &\n{item.apply}")
-        for item in services.stop_step(AGENT).resources(cluster, host, facts)
+        for item in services.make_stop_step(AGENT).resources(cluster, host, facts)
         if isinstance(item, Command)
     ]
 

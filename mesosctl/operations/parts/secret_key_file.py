@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
-from mesosctl.model.private_files import keep_copy, state_folder, write_private
+from mesosctl.model.private_files import keep_copy, lock_state_folder, write_private
 from mesosctl.model.secret_keys import SecretKeys, format_keys, merge_keys, parse_keys
 from mesosctl.model.state import ClusterState
 
@@ -22,7 +22,7 @@ KEPT = ".before-repair"
 """Suffix of the copy of a damaged file."""
 
 
-def read(state: ClusterState) -> SecretKeys:
+def read_secret_keys(state: ClusterState) -> SecretKeys:
     """Return the stored keys, or none if there is no file. Raises MesosctlError if the file cannot be read."""
     try:
         return parse_keys(state.secret_keys.read_bytes())
@@ -33,19 +33,19 @@ def read(state: ClusterState) -> SecretKeys:
         raise MesosctlError(f"cannot be read: {error.strerror}", where=str(state.secret_keys), fix=fix) from None
 
 
-def keep(state: ClusterState, keys: SecretKeys, *, create: bool = False) -> SecretKeys:
+def store_secret_keys(state: ClusterState, keys: SecretKeys, *, create: bool = False) -> SecretKeys:
     """Add `keys` to the stored ones, and return them all. Raises MesosctlError.
 
     With `create`, a first key is generated if there is none.
     """
-    stored = read(state)
+    stored = read_secret_keys(state)
     if set(keys) <= set(stored) and (stored or not create):
         return stored
 
-    with state_folder(state):
+    with lock_state_folder(state):
         # Read again, because another process may have written the file in the meantime.
-        stored = read(state)
-        merged = merge_keys(stored, keys) or (_new_key(),)
+        stored = read_secret_keys(state)
+        merged = merge_keys(stored, keys) or (_generate_key(),)
         # Keep a copy of a damaged file, since rewriting it drops whatever could not be parsed.
         if state.secret_keys.exists() and state.secret_keys.read_bytes() != format_keys(stored).encode():
             keep_copy(state.secret_keys, KEPT)
@@ -65,11 +65,11 @@ def add_secret_keys(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool
     )
     state, keys = ClusterState(cluster.state_dir), merge_keys(*(host_facts.mesos.secret_keys for host_facts in servers))
     if store:
-        keys = keep(state, keys, create=create)
+        keys = store_secret_keys(state, keys, create=create)
     else:
-        keys = merge_keys(read(state), keys) or ((_new_key(),) if create else ())
+        keys = merge_keys(read_secret_keys(state), keys) or ((_generate_key(),) if create else ())
     return cluster if keys == cluster.secret_keys else replace(cluster, secret_keys=keys)
 
 
-def _new_key() -> str:
+def _generate_key() -> str:
     return f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}-secret:{secrets.token_urlsafe(32)}"

@@ -23,13 +23,13 @@ from mesosctl.tasks.safety_checks.claims import unit_paths
 from mesosctl.templates.filters import sh
 
 
-def start_steps() -> list[Step]:
+def make_start_steps() -> list[Step]:
     """Return the steps of `start-cluster`, which start the installed services and wait until they are ready."""
-    stages = (tasks.stage(component.stage) for component in COMPONENTS)
-    return [Step(stage, partial(_installed_services, stage), Effect.START) for stage in stages]
+    stages = (tasks.get_stage(component.stage) for component in COMPONENTS)
+    return [Step(stage, partial(_list_installed_services, stage), Effect.START) for stage in stages]
 
 
-def started(stage: tasks.Stage) -> Step:
+def make_starting_step(stage: tasks.Stage) -> Step:
     """Return a step that applies a whole stage as `bootstrap` does, and also starts its stopped services."""
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -39,7 +39,7 @@ def started(stage: tasks.Stage) -> Step:
     return Step(stage, resources)
 
 
-def outline(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def outline_resources(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources of a stage for a command that writes none of its files.
 
     The proxy's password is left out, because such a command may not have it.
@@ -52,14 +52,14 @@ def _without_proxy_password(cluster: Cluster) -> Cluster:
     return replace(cluster, proxy=replace(cluster.proxy, password=None)) if cluster.proxy.password else cluster
 
 
-def _installed_services(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_installed_services(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the stage's services that are installed on the host, each set to be started."""
-    declared = outline(stage, cluster, host, facts)
-    left_out = not_installed(declared, facts)
+    declared = outline_resources(stage, cluster, host, facts)
+    left_out = find_not_installed(declared, facts)
     return [replace(item, start=True) for item in declared if isinstance(item, Service) and item.name not in left_out]
 
 
-def not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
+def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
     """Return the names of the services that only `bootstrap` may start.
 
     Those are the services that are not enabled yet, and whose unit `bootstrap` still has to write, or which it still
@@ -73,16 +73,16 @@ def not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
     return [name for name in new if name in foreign or unwritten.intersection(unit_paths(name))]
 
 
-def restart_step(component: Component, request: str) -> Step:
+def make_restart_step(component: Component, request: str) -> Step:
     """Return the step that restarts a component on all its hosts, in the same order as `bootstrap` would.
 
     `request` identifies this restart. A host that an interrupted run has already restarted for it is skipped.
     """
-    stage = tasks.stage(component.stage)
+    stage = tasks.get_stage(component.stage)
     marker_path = sh(f"/run/mesosctl-restart-{component.service}")
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        services = _installed_services(stage, cluster, host, facts)
+        services = _list_installed_services(stage, cluster, host, facts)
         restart_trigger = Command(
             name=f"restart of {component.service}",
             check=f'[ "$(cat {marker_path} 2>/dev/null)" = {sh(request)} ]',
@@ -94,12 +94,12 @@ def restart_step(component: Component, request: str) -> Step:
     return Step(stage, resources, Effect.START)
 
 
-def stop_steps() -> list[Step]:
+def make_stop_steps() -> list[Step]:
     """Return the steps of `stop-cluster`. The services stay enabled, and start again after a reboot."""
-    return [stop_step(component) for component in reversed(COMPONENTS)]
+    return [make_stop_step(component) for component in reversed(COMPONENTS)]
 
 
-def stop_step(component: Component) -> Step:
+def make_stop_step(component: Component) -> Step:
     """Return the step that stops a component on all its hosts."""
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from mesosctl.clients.jobs import ActiveRun
-from mesosctl.clients.master import Agent, agent_of
+from mesosctl.clients.master import Agent, find_agent_of_host
 from mesosctl.clients.state import AppState
 from mesosctl.engine.rolling import BATCHES
 from mesosctl.model import Host, Role
@@ -32,11 +32,11 @@ class Occupancy:
     runs: Mapping[str, tuple[ActiveRun, ...]] = field(default_factory=dict)
     """The active runs of jobs, by the host name of their agent."""
 
-    def moves(self, host: Host) -> Moves | None:
+    def plan_drain(self, host: Host) -> Moves | None:
         """Return what a drain of this host alone would do, or None if it has no registered agent."""
-        if not (host.has(Role.AGENT) and (agent := agent_of(host, self.agents))):
+        if not (host.has(Role.AGENT) and (agent := find_agent_of_host(host, self.agents))):
             return None
-        moves = drain_plan.moves(agent, self.agents, self.workloads, {}, waits_for_room=False)
+        moves = drain_plan.plan_moves(agent, self.agents, self.workloads, {}, waits_for_room=False)
         return Moves(agent, moves, self.others.get(agent.id, ()), self.runs.get(agent.hostname, ()))
 
     def can_spare(self, plans: Sequence[Moves]) -> bool:
@@ -48,25 +48,27 @@ class Occupancy:
         if len(plans) < 2:
             return True
         first, *rest = (plan.agent for plan in plans)
-        for joint in drain_plan.moves(first, self.agents, self.workloads, {}, waits_for_room=False, together_with=rest):
+        for joint in drain_plan.plan_moves(
+            first, self.agents, self.workloads, {}, waits_for_room=False, together_with=rest
+        ):
             alone = [move.killed for plan in plans for move in plan.moves if move.app == joint.app]
             if joint.killed > min(sum(alone), max(*alone, joint.instances // BATCHES)):
                 return False
         return True
 
 
-def largest(hosts: Sequence[Host], parallel: int) -> int:
+def compute_batch_size(hosts: Sequence[Host], parallel: int) -> int:
     """Return the size of a full batch: a tenth of the agents, as when services restart, but at most `parallel`."""
     return max(1, min(parallel, -(-sum(not is_server(host) for host in hosts) // BATCHES)))
 
 
-def next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) -> list[Turn]:
+def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) -> list[Turn]:
     """Return the first pending turn and those that can join it, at most `size`, each with a fresh plan for its
     drain.
     """
     batch: list[Turn] = []
     for planned in pending:
-        turn = replace(planned, moves=occupancy.moves(planned.host))
+        turn = replace(planned, moves=occupancy.plan_drain(planned.host))
         if not batch or _may_join(turn, batch):
             batch.append(turn)
         if len(batch) == size or _goes_alone(batch[0]):

@@ -12,15 +12,15 @@ from dataclasses import dataclass
 
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.operations.upgrade import package_versions
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Updates
-from mesosctl.support.text import some
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.support.text import list_some
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.templates.filters import sh
 
 REQUESTED = "/run/mesosctl-reboot-requested"
@@ -61,17 +61,19 @@ class Needs:
         return bool(self.updates or self.reboot or self.drained_by)
 
 
-def updates(cluster: Cluster, host: Host, facts: Facts) -> Updates:
+def make_updates_resource(cluster: Cluster, host: Host, facts: Facts) -> Updates:
     """Return the resource that installs all OS updates except those of Mesos and ZooKeeper.
 
     Those are left to `mesosctl upgrade`, which can roll them back.
     """
-    services = package_versions.services_of(cluster, host, facts, software=package_versions.CLUSTER_SOFTWARE)
-    held = tuple(package_versions.named(word, facts.package_manager)[0] for word in services)
-    return Updates(manager=facts.package_manager, held=held, proxy=environment(cluster))
+    services = package_versions.map_packages_to_services(
+        cluster, host, facts, software=package_versions.CLUSTER_SOFTWARE
+    )
+    held = tuple(package_versions.split_package_version(word, facts.package_manager)[0] for word in services)
+    return Updates(manager=facts.package_manager, held=held, proxy=list_package_manager_variables(cluster))
 
 
-def gather(run: Run, facts: Mapping[str, Facts], *, with_updates: bool) -> dict[str, Needs]:
+def gather_needs(run: Run, facts: Mapping[str, Facts], *, with_updates: bool) -> dict[str, Needs]:
     """Ask the hosts of the run what they need, and return the answers by host name.
 
     Updates are listed only with `with_updates`. Nothing is changed, not even the hosts' package lists.
@@ -79,22 +81,22 @@ def gather(run: Run, facts: Mapping[str, Facts], *, with_updates: bool) -> dict[
 
     def program(host: Host) -> str:
         # A reboot alone asks no package manager, and so needs no proxy.
-        resource = updates(run.cluster, host, facts[host.name]) if with_updates else Updates(manager="")
+        resource = make_updates_resource(run.cluster, host, facts[host.name]) if with_updates else Updates(manager="")
         held = " ".join(resource.held)
         variables = {"requested": REQUESTED, "drained": DRAINED, "manager": resource.manager, "held": held}
         exports = "".join(f"export {name}={sh(value)}\n" for name, value in resource.proxy)
-        return exports + script("operations/patch/needs.sh", variables)
+        return exports + render_script("operations/patch/needs.sh", variables)
 
-    return {name: read(answer) for name, answer in ask(run, "updates", program).items()}
+    return {name: parse_needs(answer) for name, answer in ask(run, "updates", program).items()}
 
 
-def read(answer: PrintedValues) -> Needs:
+def parse_needs(answer: PrintedValues) -> Needs:
     """Parse the output of `needs.sh`."""
     outdated = answer.first("outdated").split()
     reasons = (
         answer.first("requested") and ON_REQUEST,
         answer.first("reason"),
-        outdated and f"old libraries are in use by {some(outdated, 'programs')}",
+        outdated and f"old libraries are in use by {list_some(outdated, 'programs')}",
     )
     return Needs(
         updates=tuple(answer.first("updates").split()),

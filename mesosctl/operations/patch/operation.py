@@ -60,20 +60,20 @@ class Patch(Operation[PatchPlan, Patched]):
         by_host = self._gather_needs(context)
         is_resumed = any(need.is_requested or need.drained_by == self.action for need in by_host.values())
         if not self.with_updates:
-            by_host = {name: _for_reboot(need, is_resumed) for name, need in by_host.items()}
+            by_host = {name: _adjust_for_reboot(need, is_resumed) for name, need in by_host.items()}
         hosts = [host for host in context.limit.hosts if by_host[host.name].any or by_host[host.name].unread]
 
-        statuses = _server_statuses(context)
+        statuses = _gather_server_statuses(context)
         if hosts:
             _refuse_broken_servers(statuses)
 
-        occupancy = _occupancy(context, hosts)
-        turns = [Turn(host=host, needs=by_host[host.name], moves=occupancy.moves(host)) for host in hosts]
+        occupancy = _read_occupancy(context, hosts)
+        turns = [Turn(host=host, needs=by_host[host.name], moves=occupancy.plan_drain(host)) for host in hosts]
         self._refuse_unsafe(turns, context)
-        turns = planning.in_order([planned for planned in turns if planned.needs.any], statuses)
+        turns = planning.order_turns([planned for planned in turns if planned.needs.any], statuses)
 
         question = f"{self.action.capitalize()} {plural(len(turns), 'host')} of {context.cluster.name}?"
-        size = batches.largest(context.cluster.hosts, context.options.parallel)
+        size = batches.compute_batch_size(context.cluster.hosts, context.options.parallel)
         return PatchPlan(pending=bool(turns), question=question, turns=turns, is_resumed=is_resumed, batch_size=size)
 
     def impact(self, plan: PatchPlan, context: ClusterReader) -> Impact:
@@ -88,90 +88,92 @@ class Patch(Operation[PatchPlan, Patched]):
         """Take the hosts through their turns, batch by batch."""
         # Mark all hosts first, so that a resumed run knows which of them still have to reboot.
         if not self.with_updates and not plan.is_resumed:
-            turn.quietly(context.on(*(planned.host for planned in plan.turns)), turn.REQUEST)
+            turn.apply_quietly(context.on(*(planned.host for planned in plan.turns)), turn.REQUEST)
 
         rebooted: list[str] = []
-        for batch, done in self._batches(plan, context):
+        for batch, done in self._choose_batches(plan, context):
             names = host_list([host.name for host in batch.hosts], 80)
-            context.events.say(f"\n{names} ({_places(done, len(batch.hosts))} of {len(plan.turns)})")
-            rebooted += self._take(batch, context)
+            context.events.say(f"\n{names} ({_format_positions(done, len(batch.hosts))} of {len(plan.turns)})")
+            rebooted += self._run_batch(batch, context)
             context.events.say(f"{names} {'are' if len(batch.hosts) > 1 else 'is'} back in service")
         return Patched(rebooted=rebooted)
 
     def _gather_needs(self, context: ClusterReader) -> dict[str, needs.Needs]:
         with context.open_run() as run:
             run.gather()
-            by_host = needs.gather(run, run.facts, with_updates=self.with_updates)
+            by_host = needs.gather_needs(run, run.facts, with_updates=self.with_updates)
         raise_if_failed(run.report, "nothing was changed. To skip that host, select the others with --limit")
         return by_host
 
     def _refuse_unsafe(self, turns: Sequence[Turn], context: ClusterReader) -> None:
-        refuse((refusal for planned in turns for refusal in planned.refusals()), context.accepted, command=self.action)
+        refuse(
+            (refusal for planned in turns for refusal in planned.find_refusals()), context.accepted, command=self.action
+        )
 
-    def _batches(self, plan: PatchPlan, context: ClusterWriter) -> Iterator[tuple[turn.Batch, int]]:
+    def _choose_batches(self, plan: PatchPlan, context: ClusterWriter) -> Iterator[tuple[turn.Batch, int]]:
         """Yield each batch, with the number of hosts that came before it.
 
         A batch is chosen only when the previous one is done and all servers work again.
         """
         pending = list(plan.turns)
         while pending:
-            current = turn.wait_until_working(context, _servers(context), self.timeout)
+            current = turn.wait_until_working(context, _list_servers(context), self.timeout)
             done = len(plan.turns) - len(pending)
             # The leaders may have changed, so order the remaining hosts again.
             if done:
-                pending = planning.remaining(pending, {host.host: host for host in current.hosts})
+                pending = planning.order_remaining_turns(pending, {host.host: host for host in current.hosts})
 
             # Earlier turns have moved tasks.
-            occupancy = _occupancy(context, [waiting.host for waiting in pending])
+            occupancy = _read_occupancy(context, [waiting.host for waiting in pending])
             size = plan.batch_size if done else 1  # the first host is the canary
-            batch = turn.Batch(context, batches.next_batch(pending, size, occupancy), self.timeout)
+            batch = turn.Batch(context, batches.choose_next_batch(pending, size, occupancy), self.timeout)
             chosen = {host.name for host in batch.hosts}
             pending = [waiting for waiting in pending if waiting.host.name not in chosen]
             yield batch, done
 
-    def _take(self, batch: turn.Batch, context: ClusterWriter) -> list[str]:
+    def _run_batch(self, batch: turn.Batch, context: ClusterWriter) -> list[str]:
         """Lock and check the batch's hosts, take them through their turns, and return the names of those rebooted."""
-        servers = _servers(context)
+        servers = _list_servers(context)
         # Other runs must find the servers locked, however long this one takes.
         context.lock_hosts([*batch.hosts, *(host for host in servers if host in context.limit.hosts)])
         self._refuse_unsafe(batch.turns, context)
-        return batch.take(servers)
+        return batch.take_turns(servers)
 
 
-def _places(done: int, count: int) -> str:
+def _format_positions(done: int, count: int) -> str:
     """Return the positions of the next hosts in the order, such as `4` or `4 to 6`."""
     return f"{done + 1} to {done + count}" if count > 1 else str(done + 1)
 
 
-def _server_statuses(context: ClusterReader) -> dict[str, HostStatus]:
-    with context.on(*_servers(context)).open_run() as run:
-        return {host.host: host for host in status.gather(run).hosts}
+def _gather_server_statuses(context: ClusterReader) -> dict[str, HostStatus]:
+    with context.on(*_list_servers(context)).open_run() as run:
+        return {host.host: host for host in status.gather_status(run).hosts}
 
 
 def _refuse_broken_servers(statuses: Mapping[str, HostStatus]) -> None:
-    if broken := [name for name, host in statuses.items() if not status.works(host)]:
+    if broken := [name for name, host in statuses.items() if not status.is_host_working(host)]:
         what = "is not working, so the cluster may not survive the reboot of another server"
         fix = "repair it first: `mesosctl doctor` says how"
         refuse([Problem(id="server-down", hosts=tuple(broken), text=what, fix=fix)])
 
 
-def _servers(context: ClusterReader) -> list[Host]:
+def _list_servers(context: ClusterReader) -> list[Host]:
     return [host for host in context.cluster.hosts if planning.is_server(host)]
 
 
-def _for_reboot(current: needs.Needs, is_resumed: bool) -> needs.Needs:
+def _adjust_for_reboot(current: needs.Needs, is_resumed: bool) -> needs.Needs:
     """Return a host's needs as `reboot` sees them: it must reboot, unless the interrupted run has rebooted it."""
     return replace(current, reboot=needs.ON_REQUEST if current.is_requested or not is_resumed else "")
 
 
-def _occupancy(context: ClusterReader, hosts: Sequence[Host]) -> Occupancy:
+def _read_occupancy(context: ClusterReader, hosts: Sequence[Host]) -> Occupancy:
     """Ask the master and Marathon what runs on which agent. The result is empty if none of `hosts` is an agent."""
     if not any(host.has(Role.AGENT) for host in hosts):
         return Occupancy()
     with context.apis() as apis:
         master = apis.master()
         marathon = apis.marathon if context.cluster.with_role(Role.MARATHON) else None
-        running, runs = (workloads.read(marathon), runs_by_host(marathon)) if marathon else ({}, {})
+        running, runs = (workloads.read_states(marathon), runs_by_host(marathon)) if marathon else ({}, {})
         own = marathon.framework_id() if marathon else None
         others = {
             agent_id: tuple(name for id, name in frameworks.items() if id != own)

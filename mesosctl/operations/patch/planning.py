@@ -30,7 +30,7 @@ class Turn:
         """The apps and pods that will be down in part during the reboot, because an instance can only run here."""
         return [move.app for move in self.moves.moves if move.killed and move.is_pinned] if self.moves else []
 
-    def refusals(self) -> Iterator[Problem]:
+    def find_refusals(self) -> Iterator[Problem]:
         """Yield the problems that stop this turn unless the operator accepts them.
 
         There are two: the host's updates cannot be listed, or some of its tasks would fit on no other agent.
@@ -61,7 +61,7 @@ def is_server(host: Host) -> bool:
     return bool(host.roles - {Role.AGENT})
 
 
-def in_order(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[Turn]:
+def order_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[Turn]:
     """Return the turns in their planned order.
 
     First comes a host whose turn was interrupted, or else the canary: the host whose loss would hurt least, among those
@@ -69,26 +69,26 @@ def in_order(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[
     """
 
     def risk(turn: Turn) -> tuple[bool, bool, int, bool, bool]:
-        leads = _leaderships(statuses.get(turn.host.name))
+        leads = _count_leaderships(statuses.get(turn.host.name))
         return not turn.needs.drained_by, not turn.needs.updates, leads, bool(turn.down), is_server(turn.host)
 
     first = min(turns, key=risk, default=None)
-    return [first, *remaining([turn for turn in turns if turn is not first], statuses)] if first else []
+    return [first, *order_remaining_turns([turn for turn in turns if turn is not first], statuses)] if first else []
 
 
-def remaining(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[Turn]:
+def order_remaining_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[Turn]:
     """Sort the turns: interrupted ones first, then servers, then agents.
 
     Leaders are the last of the servers, so that the leadership moves as rarely as possible.
     """
 
     def rank(turn: Turn) -> tuple[bool, bool, int]:
-        return not turn.needs.drained_by, not is_server(turn.host), _leaderships(statuses.get(turn.host.name))
+        return not turn.needs.drained_by, not is_server(turn.host), _count_leaderships(statuses.get(turn.host.name))
 
     return sorted(turns, key=rank)
 
 
-def _leaderships(status: HostStatus | None) -> int:
+def _count_leaderships(status: HostStatus | None) -> int:
     """Return how many of the host's services are the leader of their kind."""
     standings = status.standings.values() if status else ()
     return sum(standing.state.leads for standing in standings)

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from mesosctl import tasks
 from mesosctl.clients import workloads
-from mesosctl.clients.master import agent_of
+from mesosctl.clients.master import find_agent_of_host
 from mesosctl.clients.state import AppState
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
@@ -34,11 +34,11 @@ STOPPED = "the remaining hosts were not changed. Fix this, then run the same com
 
 REQUEST = Command(name="reboot request", check=f"[ -e {needs.REQUESTED} ]", apply=f": >{needs.REQUESTED}")
 """Marks a host as one that still has to reboot."""
-_UPDATES = Step(tasks.Stage("updates", "OS updates", ()), lambda *given: [needs.updates(*given)])
+_UPDATES = Step(tasks.Stage("updates", "OS updates", ()), lambda *given: [needs.make_updates_resource(*given)])
 _FORGET_DRAIN = Command(name="end of the drain", check=f"[ ! -e {needs.DRAINED} ]", apply=f"rm {needs.DRAINED}")
 
 
-def quietly(context: ClusterWriter, command: Command) -> None:
+def apply_quietly(context: ClusterWriter, command: Command) -> None:
     """Apply a command to the selected hosts, without a line on the screen. The audit log has it."""
     with context.open_writing_run() as run:
         run.on_hosts(
@@ -53,8 +53,8 @@ def wait_until_working(context: ClusterReader, hosts: Sequence[Host], timeout: f
 
     def status_if_working() -> status.ClusterStatus | None:
         with context.on(*hosts).open_run() as run:
-            current = status.gather(run)
-        broken[:] = [host.host for host in current.hosts if not status.works(host)]
+            current = status.gather_status(run)
+        broken[:] = [host.host for host in current.hosts if not status.is_host_working(host)]
         return None if broken or current.trouble else current
 
     if working := wait_until(status_if_working, timeout=timeout, interval=POLL):
@@ -76,52 +76,52 @@ class Batch:
     def hosts(self) -> list[Host]:
         return [turn.host for turn in self.turns]
 
-    def take(self, servers: Sequence[Host]) -> list[str]:
+    def take_turns(self, servers: Sequence[Host]) -> list[str]:
         """Update, drain and reboot the hosts as needed, and return the names of those that were rebooted.
 
         It returns when these hosts, the `servers` and the affected apps work again. Raises MesosctlError otherwise.
         """
         needs_by_host = {turn.host.name: turn.needs for turn in self.turns}
-        ready_before = self._ready_instances()
+        ready_before = self._count_ready_instances()
 
         # An update of Docker restarts the containers, so in that case the tasks move away first.
         is_drained = any(need.restarts_containers for need in needs_by_host.values())
         if is_drained:
-            self._drain(self.turns)
+            self._drain_agents(self.turns)
         if outdated := [host for host in self.hosts if needs_by_host[host.name].updates]:
             raise_if_failed(self.context.on(*outdated).apply_steps([_UPDATES]), STOPPED)
-            needs_by_host |= self._needs(outdated)
+            needs_by_host |= self._gather_needs(outdated)
 
         # The updates may have made a reboot necessary.
         rebooting = [turn for turn in self.turns if needs_by_host[turn.host.name].reboot]
         if not is_drained:
-            self._drain(rebooting)
+            self._drain_agents(rebooting)
         for turn in rebooting:
             self.context.events.say(f"{turn.host.name}: rebooting ({needs_by_host[turn.host.name].reboot})")
         if rebooting:
-            self._reboot([turn.host for turn in rebooting])
+            self._reboot_hosts([turn.host for turn in rebooting])
 
         # Put the agents back in service only when everything works.
         must_work = {host.name: host for host in (*self.hosts, *servers)}
         wait_until_working(self.context, list(must_work.values()), self.timeout)
-        needs_by_host = self._needs(self.hosts)
+        needs_by_host = self._gather_needs(self.hosts)
         if drained := [host for host in self.hosts if needs_by_host[host.name].drained_by]:
-            self._undrain(drained)
+            self._undrain_agents(drained)
         self._wait_for_apps(ready_before)
         return [turn.host.name for turn in rebooting]
 
-    def _needs(self, hosts: Sequence[Host], *, of_all: bool = True) -> dict[str, needs.Needs]:
+    def _gather_needs(self, hosts: Sequence[Host], *, of_all: bool = True) -> dict[str, needs.Needs]:
         """Ask the hosts whether they need a reboot or are drained, and return the answers by host name.
 
         A host that cannot be reached raises MesosctlError, or is left out if `of_all` is false.
         """
         with self.context.on(*hosts).open_run() as run:
-            answers = needs.gather(run, self.context.facts, with_updates=False)
+            answers = needs.gather_needs(run, self.context.facts, with_updates=False)
         if of_all:
             raise_if_failed(run.report, STOPPED)
         return answers
 
-    def _drain(self, turns: Sequence[Turn]) -> None:
+    def _drain_agents(self, turns: Sequence[Turn]) -> None:
         """Move the tasks of these hosts to other agents.
 
         The agents are drained one at a time, because two drains cannot scale the same app. Agents with tasks that
@@ -134,28 +134,30 @@ class Batch:
         # Mark the agents that are in service now. Only those are put back in service afterwards.
         with self.context.apis() as apis:
             agents = apis.master().agents()
-        if in_service := [host for host, _ in plans if (agent := agent_of(host, agents)) and not agent.deactivated]:
+        if in_service := [
+            host for host, _ in plans if (agent := find_agent_of_host(host, agents)) and not agent.deactivated
+        ]:
             write = f"mkdir -p {STATE_DIR} && echo {self.context.action} >{needs.DRAINED}"
             record = Command(name="record of the drain", check=f"[ -s {needs.DRAINED} ]", apply=write)
-            quietly(self.context.on(*in_service), record)
+            apply_quietly(self.context.on(*in_service), record)
 
         # Deactivate the other agents first, so that no task moves within the batch.
         for host, _ in plans[1:]:
-            with drain.draining(self.context, host) as draining:
+            with drain.open_drain(self.context, host) as draining:
                 draining.deactivate()
             self.context.record_change("agent deactivated", host.name)
         for host, moves in plans:
             drain.move_tasks(self.context, host, moves, self.timeout, waits_for_room=False)
 
-    def _undrain(self, hosts: Sequence[Host]) -> None:
+    def _undrain_agents(self, hosts: Sequence[Host]) -> None:
         """Put the agents back in service, and delete the marker files of their drain."""
         for host in hosts:
-            with drain.draining(self.context, host) as draining:
+            with drain.open_drain(self.context, host) as draining:
                 draining.undo()
             self.context.record_change("agent reactivated", host.name)
-        quietly(self.context.on(*hosts), _FORGET_DRAIN)
+        apply_quietly(self.context.on(*hosts), _FORGET_DRAIN)
 
-    def _reboot(self, hosts: Sequence[Host]) -> None:
+    def _reboot_hosts(self, hosts: Sequence[Host]) -> None:
         """Reboot the hosts, and wait until they answer again. Raises MesosctlError on timeout."""
         # The marker file disappears with the reboot. Its content distinguishes this attempt from an earlier one that
         # did not reboot the host.
@@ -168,35 +170,35 @@ class Batch:
         )
         check = f"grep -qsx {attempt} {needs.REQUESTED}"
         command = Command(name="reboot", check=check, apply=f"echo {attempt} >{needs.REQUESTED} && {start}")
-        quietly(self.context.on(*hosts), command)
+        apply_quietly(self.context.on(*hosts), command)
 
         if lock := self.context.lock:
             lock.held.difference_update(host.name for host in hosts)
         away = list(hosts)
 
         def are_back() -> bool:
-            answers = self._needs(away, of_all=False)
+            answers = self._gather_needs(away, of_all=False)
             away[:] = [host for host in away if host.name not in answers or answers[host.name].is_requested]
             return not away
 
-        self._until(
+        self._wait_or_fail(
             are_back,
             lambda: f"{_names(away)} did not come back within {self.timeout:g} s of the reboot",
             "check the console",
         )
 
-    def _ready_instances(self) -> dict[str, int]:
+    def _count_ready_instances(self) -> dict[str, int]:
         """Return the number of ready instances of each app and pod, up to the number that it asks for."""
-        return {id: min(app.wanted, app.ready_count) for id, app in self._workloads().items()}
+        return {id: min(app.wanted, app.ready_count) for id, app in self._read_workloads().items()}
 
-    def _workloads(self) -> dict[str, AppState]:
+    def _read_workloads(self) -> dict[str, AppState]:
         """Return Marathon's apps and pods by id. There are none if the batch has no agent or the cluster no
         Marathon.
         """
         if not (any(turn.moves for turn in self.turns) and self.context.cluster.with_role(Role.MARATHON)):
             return {}
         with self.context.apis() as apis:
-            return workloads.read(apis.marathon)
+            return workloads.read_states(apis.marathon)
 
     def _wait_for_apps(self, before: dict[str, int]) -> None:
         """Wait until the apps of these hosts have as many ready instances as `before`.
@@ -206,13 +208,13 @@ class Batch:
         lagging = sorted({move.app for turn in self.turns if turn.moves for move in turn.moves.moves})
 
         def have_recovered() -> bool:
-            now = self._workloads()
+            now = self._read_workloads()
             lagging[:] = [
                 id for id in lagging if id in now and now[id].ready_count < min(before.get(id, 0), now[id].wanted)
             ]
             return not lagging
 
-        self._until(
+        self._wait_or_fail(
             have_recovered,
             lambda: (
                 f"{', '.join(lagging)} did not recover within {self.timeout:g} s of the return of {_names(self.hosts)}"
@@ -220,7 +222,7 @@ class Batch:
             "`mesosctl app list` says why",
         )
 
-    def _until(self, holds: Callable[[], bool], what: Callable[[], str], advice: str) -> None:
+    def _wait_or_fail(self, holds: Callable[[], bool], what: Callable[[], str], advice: str) -> None:
         """Poll until `holds()` is true. On timeout, raise MesosctlError with the message from `what()`."""
         # Requests fail while the host is down, or a leader is being elected.
         if not wait_until(holds, timeout=self.timeout, interval=POLL, ignoring=(MesosctlError,)):

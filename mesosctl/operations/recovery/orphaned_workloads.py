@@ -20,7 +20,7 @@ from mesosctl.clients.volumes import Task, Volume, report_from_disk
 from mesosctl.facts import Facts
 from mesosctl.model import Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.operations.agents.drain import drained_hosts
+from mesosctl.operations.agents.drain import find_drained_hosts
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.backup.recovery_steps import run_steps
@@ -30,8 +30,8 @@ from mesosctl.problems import Problem
 from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
-from mesosctl.tasks.marathon.flags import marathon_flags
-from mesosctl.tasks.marathon.service import framework
+from mesosctl.tasks.marathon.flags import build_marathon_flags
+from mesosctl.tasks.marathon.service import get_framework_name
 from mesosctl.tasks.mesos.flags import agent_flags
 
 LOST_VOLUMES = "lost-volumes"
@@ -81,10 +81,10 @@ class Losses:
     may_have_volumes: bool = False
     """Whether this cluster's Marathon can create volumes at all."""
 
-    def volume_lines(self) -> Iterator[str]:
+    def describe_volumes(self) -> Iterator[str]:
         """Yield a text for each volume that will be released, and one for the agents whose volumes are unknown."""
         for volume in self.volumes:
-            yield f"the volume of {volume.app} on {volume.host} {self._fate(volume)}\n    {volume.path}"
+            yield f"the volume of {volume.app} on {volume.host} {self._describe_fate(volume)}\n    {volume.path}"
         if self.unasked and self.may_have_volumes:
             yield (
                 f"{host_list(self.unasked, 60)} is not responding: any newer volumes there will be released once the "
@@ -94,21 +94,21 @@ class Losses:
     def goes_to_trash(self, volume: Volume) -> bool:
         return volume.host in self.trash and volume.id not in self.too_full
 
-    def _fate(self, volume: Volume) -> str:
+    def _describe_fate(self, volume: Volume) -> str:
         if self.goes_to_trash(volume):
             return f"will go to the trash, for {self.trash[volume.host]}{self.trash_caveats.get(volume.id, '')}"
         return TOO_FULL if volume.host in self.trash else "will be deleted: this agent has no trash"
 
-    def refusals(self, reason: str) -> Iterator[Problem]:
+    def find_refusals(self, reason: str) -> Iterator[Problem]:
         """Yield one refusal if any volume may be released. `reason` explains why Marathon's state lacks the volumes."""
-        if lines := list(self.volume_lines()):
+        if lines := list(self.describe_volumes()):
             hosts = tuple(sorted({*(volume.host for volume in self.volumes), *self.unasked}))
             apps = tuple(sorted({volume.app for volume in self.volumes}))
             text = "\n    ".join([f"{reason}:", *lines])
             yield Problem(LOST_VOLUMES, hosts, text, COPY_FIRST, apps=apps, may_be_accepted=True)
 
 
-def ask(context: ClusterReader) -> Workloads:
+def gather_workloads(context: ClusterReader) -> Workloads:
     """Return Marathon's tasks and volumes on the cluster's agents, even on those that are stopped or not registered."""
     cluster, facts = context.cluster, context.facts
     agents = cluster.with_role(Role.AGENT)
@@ -121,7 +121,7 @@ def ask(context: ClusterReader) -> Workloads:
     reports = [report_from_disk(agent.host, facts[agent.host].mesos) if agent.error else agent for agent in answers]
     fully_known = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}
 
-    framework_name = framework(cluster)
+    framework_name = get_framework_name(cluster)
     # The files of Apache's agent do not give the name of a task's framework, so the id stands in for it.
     tasks: list[Task] = []
     for report in reports:
@@ -152,12 +152,18 @@ def ask(context: ClusterReader) -> Workloads:
     )
 
 
-def of(context: ClusterReader, workloads: Workloads, state: Data, framework_id: str, *, former: str = "") -> Losses:
+def compute_losses(
+    context: ClusterReader, workloads: Workloads, state: Data, framework_id: str, *, former: str = ""
+) -> Losses:
     """Return which of the `workloads` are lost if Marathon runs with this `state` and `framework_id`.
 
     `framework_id` is "" if it is unknown, as with Apache's Marathon. `former` is the id that Marathon has until then.
     """
-    cluster, instances, abandoned = context.cluster, trees.instances_of(state), trees.abandoned(state)
+    cluster, instances, abandoned = (
+        context.cluster,
+        trees.collect_instance_ids(state),
+        trees.list_abandoned_frameworks(state),
+    )
 
     def is_own(owner: str) -> bool:
         return not framework_id or owner in ("", framework_id)
@@ -169,7 +175,7 @@ def of(context: ClusterReader, workloads: Workloads, state: Data, framework_id: 
     return Losses(
         tasks=tuple(task for task in tasks if task.framework_id in predecessors or not instances.has_task(task.id)),
         volumes=tuple(volume for volume in volumes if is_own(volume.framework_id)),
-        trash={name: kept for name, facts in context.facts.items() if (kept := _retention(facts))},
+        trash={name: kept for name, facts in context.facts.items() if (kept := _read_trash_retention(facts))},
         too_full=workloads.too_full,
         trash_caveats=workloads.trash_caveats,
         ownerless=tuple(
@@ -179,7 +185,7 @@ def of(context: ClusterReader, workloads: Workloads, state: Data, framework_id: 
         ),
         former_marathons=tuple(sorted(predecessors)),
         unasked=workloads.unasked,
-        may_have_volumes=any("mesos_role" in marathon_flags(cluster, host) for host in marathons),
+        may_have_volumes=any("mesos_role" in build_marathon_flags(cluster, host) for host in marathons),
     )
 
 
@@ -200,13 +206,13 @@ def await_release(context: ClusterWriter, losses: Losses) -> None:
     while they are idle, but get all of them after a restart. So Marathon is restarted if volumes remain. Volumes that
     remain after that, or that are on a drained agent, cause a warning.
     """
-    drained = drained_hosts(context).values() if losses.volumes else ()
+    drained = find_drained_hosts(context).values() if losses.volumes else ()
     not_offered = {volume for volume in losses.volumes if volume.host in drained}
-    unreleased = _unreleased(context, set(losses.volumes) - not_offered, losses.tasks)
+    unreleased = _poll_for_release(context, set(losses.volumes) - not_offered, losses.tasks)
     if unreleased:
-        marathon = services.restart_step(MARATHON, secrets.token_hex(4))
+        marathon = services.make_restart_step(MARATHON, secrets.token_hex(4))
         run_steps(context, [marathon], "The volumes are not released yet. Next: mesosctl restart marathon")
-        unreleased = _unreleased(context, unreleased, losses.tasks)
+        unreleased = _poll_for_release(context, unreleased, losses.tasks)
 
     unreleased |= not_offered
     if released := len(losses.volumes) - len(unreleased):
@@ -217,7 +223,7 @@ def await_release(context: ClusterWriter, losses: Losses) -> None:
         )
 
 
-def _unreleased(context: ClusterReader, volumes: Collection[Volume], ending: Collection[Task]) -> set[Volume]:
+def _poll_for_release(context: ClusterReader, volumes: Collection[Volume], ending: Collection[Task]) -> set[Volume]:
     """Poll the agents until these volumes are gone, and return those that are still there when the time is up.
 
     The wait ends `OFFER_SECONDS` after one of the `ending` tasks was last seen, and after `END_SECONDS` at the latest.
@@ -248,7 +254,7 @@ def _has_one_disk(facts: Facts) -> bool:
     return not resources.startswith("file://") and '"source"' not in resources
 
 
-def _retention(facts: Facts) -> str:
+def _read_trash_retention(facts: Facts) -> str:
     """Return how long the host's agent keeps released volumes, or "" if it deletes them at once.
 
     This reads the agent's actual flags, because the inventory's value may not have been applied yet.

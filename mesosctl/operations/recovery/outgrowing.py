@@ -26,12 +26,12 @@ from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model import App, Pod, RunSpec
 from mesosctl.shared.marathon_model.admission import Setup, admit
-from mesosctl.shared.marathon_model.apache_mesos import Effect, Site, differences
+from mesosctl.shared.marathon_model.apache_mesos import Effect, Site, find_differences
 from mesosctl.shared.marathon_model.errors import ValidationError, Violation
-from mesosctl.shared.marathon_model.job import JobSpec, job_app
+from mesosctl.shared.marathon_model.job import JobSpec, make_job_app
 from mesosctl.shared.marathon_model.output import app_json, pod_json
-from mesosctl.support.text import printable, some
-from mesosctl.tasks.marathon.flags import marathon_flags
+from mesosctl.support.text import list_some, printable
+from mesosctl.tasks.marathon.flags import build_marathon_flags
 from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.safety_checks.runtime import reads_registry_in_zookeeper
 
@@ -74,7 +74,7 @@ class Arrival:
     unscheduled: Sequence[str]
     """The jobs whose schedules are disabled."""
 
-    def refusals(self) -> Iterator[Problem]:
+    def find_refusals(self) -> Iterator[Problem]:
         """Yield one refusal for the lost features and one for the gained rights, if there are any."""
         fix = f"change what you can in this inventory, or in the old cluster before another backup ({PROCEDURE})"
         for id, heading, listed in (
@@ -95,7 +95,7 @@ class _Definition(NamedTuple):
         return pod_json(self.spec) if isinstance(self.spec, Pod) else app_json(self.spec)
 
 
-def applies(cluster: Cluster, facts: Mapping[str, Facts], backup: Data) -> bool:
+def is_outgrowing(cluster: Cluster, facts: Mapping[str, Facts], backup: Data) -> bool:
     """Whether the backup comes from the bundled runtime, and the cluster runs another Mesos."""
     return trees.REGISTRY in backup.mesos and not reads_registry_in_zookeeper(cluster, facts)
 
@@ -105,52 +105,55 @@ def require_empty(cluster: Cluster, present: Data) -> None:
 
     Otherwise the volumes from a trial restore would be kept in place of those from the final backup.
     """
-    if names := [*sorted(trees.apps(present)), *(f"job {id}" for id in trees.jobs(present))]:
+    if names := [*sorted(trees.list_app_versions(present)), *(f"job {id}" for id in trees.list_jobs(present))]:
         raise RefusedError(
             f"a backup of the bundled runtime needs an empty cluster of {cluster.mesos_kind.value}, and this one has "
-            f"{some(names, 'in all')}; nothing was changed",
+            f"{list_some(names, 'in all')}; nothing was changed",
             fix="if this backup has already been restored, run mesosctl start-cluster. To start over, remove them with "
             "mesosctl app destroy and mesosctl job destroy",
         )
 
 
-def arrival(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logins: OldLogins) -> Arrival:
+def adapt_backup(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logins: OldLogins) -> Arrival:
     """Return the backup as it will be restored into this cluster, and what will differ there.
 
     `saved` has the volumes whose data is in the backup. Raises RefusedError if the cluster's Marathon cannot use the
     backup at all.
     """
-    setup, records = _setup(cluster), trees.records(backup)
+    setup, records = _read_marathon_setup(cluster), trees.decode_records(backup)
     if saved and not setup.reserves:
         raise RefusedError(
             "the backup has volumes, which this cluster's Marathon cannot create; nothing was changed",
             fix="set mesos_role and mesos_authentication_principal in marathon.flags, and run mesosctl bootstrap",
         )
 
-    jobs = [msgspec.convert(records[trees.JOB + id], JobSpec) for id in trees.jobs(backup)]
-    definitions = [*_apps_and_pods(records), *(_Definition(f"job {job.id}", job_app(job)) for job in jobs)]
-    findings = _by_effect(definitions, cluster, setup)
+    jobs = [msgspec.convert(records[trees.JOB + id], JobSpec) for id in trees.list_jobs(backup)]
+    definitions = [*_read_apps_and_pods(records), *(_Definition(f"job {job.id}", make_job_app(job)) for job in jobs)]
+    findings = _find_differences(definitions, cluster, setup)
 
     obstacles = [*findings[Effect.REFUSED], *findings[Effect.FAILS]]
-    suspended = sorted({name for name, _ in obstacles} & trees.apps(backup).keys())
-    changes = {**_inactive_jobs(records), **_scaled_to_zero(records, suspended), trees.SUBSCRIBERS: None}
+    suspended = sorted({name for name, _ in obstacles} & trees.list_app_versions(backup).keys())
+    changes = {**_deactivate_jobs(records), **_scale_to_zero(records, suspended), trees.SUBSCRIBERS: None}
 
     return Arrival(
         data=Data(mesos={}, marathon=trees.with_records(backup, changes)),
-        lost_features=[*_grouped([*obstacles, *findings[Effect.LOSS]]), *_left_behind(backup, records, saved, logins)],
-        gained_rights=_grouped(findings[Effect.MORE_RIGHTS]),
-        risks=_grouped(findings[Effect.RISK]),
+        lost_features=[
+            *_group_findings([*obstacles, *findings[Effect.LOSS]]),
+            *_list_left_behind(backup, records, saved, logins),
+        ],
+        gained_rights=_group_findings(findings[Effect.MORE_RIGHTS]),
+        risks=_group_findings(findings[Effect.RISK]),
         suspended=suspended,
         unscheduled=[job.id for job in jobs if job.schedule],
     )
 
 
-def _setup(cluster: Cluster) -> Setup:
+def _read_marathon_setup(cluster: Cluster) -> Setup:
     """Return the settings by which the cluster's Marathon accepts definitions. Raises RefusedError if it has none."""
     hosts = cluster.with_role(Role.MARATHON)
     if not hosts:
         raise RefusedError("this cluster has no Marathon", fix="give a host that role, and run mesosctl bootstrap")
-    flags = marathon_flags(cluster, hosts[0])
+    flags = build_marathon_flags(cluster, hosts[0])
     role = flags.get("mesos_role", "*")
     return Setup(
         network_name=flags.get("default_network_name"),
@@ -162,7 +165,7 @@ def _setup(cluster: Cluster) -> Setup:
     )
 
 
-def _apps_and_pods(records: Mapping[str, Any]) -> Iterator[_Definition]:
+def _read_apps_and_pods(records: Mapping[str, Any]) -> Iterator[_Definition]:
     """Yield the current version of each app and pod in Marathon's records.
 
     The record `app:ID` names the current version, and `app:ID@VERSION` has its definition. Pods are stored likewise.
@@ -174,7 +177,7 @@ def _apps_and_pods(records: Mapping[str, Any]) -> Iterator[_Definition]:
             yield _Definition(id, msgspec.convert(current, App) if kind == "app" else msgspec.convert(current, Pod))
 
 
-def _grouped(findings: Iterable[tuple[str, str]]) -> list[Difference]:
+def _group_findings(findings: Iterable[tuple[str, str]]) -> list[Difference]:
     """Turn pairs of a name and a description into one `Difference` for each description."""
     names = defaultdict(list)
     for name, what in dict.fromkeys(findings):
@@ -185,7 +188,7 @@ def _grouped(findings: Iterable[tuple[str, str]]) -> list[Difference]:
 # What differs.
 
 
-def _by_effect(
+def _find_differences(
     definitions: Iterable[_Definition], cluster: Cluster, setup: Setup
 ) -> Mapping[Effect, list[tuple[str, str]]]:
     """Find what the new cluster treats differently in these definitions.
@@ -193,18 +196,18 @@ def _by_effect(
     Returns, for each kind of effect, pairs of a definition's name and a description.
     """
     agents = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT)]
-    hostnames, site = [flags["hostname"] for flags in agents], _site(cluster, agents)
+    hostnames, site = [flags["hostname"] for flags in agents], _describe_site(cluster, agents)
 
     findings: dict[Effect, list[tuple[str, str]]] = {effect: [] for effect in Effect}
     for definition in definitions:
         refused_fields = set()
-        for field, difference in differences(definition.spec, site):
+        for field, difference in find_differences(definition.spec, site):
             findings[difference.effect].append((definition.name, str(difference)))
             if difference.effect is Effect.REFUSED:
                 refused_fields.add(field)
 
         # Add Marathon's own objections, except to fields for which a difference already gives the reason.
-        for violation in _violations(definition, setup):
+        for violation in _find_violations(definition, setup):
             if violation.path not in refused_fields:
                 findings[Effect.REFUSED].append((definition.name, f"{violation.path}: {violation.message}"))
 
@@ -213,7 +216,7 @@ def _by_effect(
     return findings
 
 
-def _site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> Site:
+def _describe_site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> Site:
     """Return the properties of the cluster on which the differences depend. `agents` has the flags of each agent."""
     isolators = (flags.get("isolation", "") for flags in agents)
     return Site(
@@ -225,7 +228,7 @@ def _site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> Site:
     )
 
 
-def _violations(definition: _Definition, setup: Setup) -> Sequence[Violation]:
+def _find_violations(definition: _Definition, setup: Setup) -> Sequence[Violation]:
     """Return the reasons for which this cluster's Marathon would reject the definition, if there are any."""
     spec = definition.spec
     try:
@@ -238,20 +241,22 @@ def _violations(definition: _Definition, setup: Setup) -> Sequence[Violation]:
     return ()
 
 
-def _left_behind(
+def _list_left_behind(
     backup: Data, records: Mapping[str, Any], saved: Collection[SavedVolume], logins: OldLogins
 ) -> list[Difference]:
     """Return what does not move to the new cluster: unsaved volumes, logins, settings and other programs' data."""
     saved_ids = {volume.id for volume in saved}
-    unsaved = sorted({volume.app for volume in instances.volumes(backup) if volume.id not in saved_ids})
+    unsaved = sorted({volume.app for volume in instances.list_volumes(backup) if volume.id not in saved_ids})
     # The subscribers' URLs are not listed, because they may contain passwords.
     subscribers = ["event subscribers"] if records.get(trees.SUBSCRIBERS) else []
     left = (
         Difference("volumes will be empty, because the backup lacks their data; back up with --volumes", unsaved),
         Difference("users cannot log in; there is only the administrator's login", logins.users),
         Difference("images will be pulled without a login, unless agents have a docker_config", logins.registries),
-        Difference("will not be copied; set this up again", [*sorted(trees.settings(backup)), *subscribers]),
-        Difference("other programs' data in ZooKeeper will not be copied", trees.names(backup)),
+        Difference(
+            "will not be copied; set this up again", [*sorted(trees.list_master_settings(backup)), *subscribers]
+        ),
+        Difference("other programs' data in ZooKeeper will not be copied", trees.list_other_trees(backup)),
     )
     return [difference for difference in left if difference.names]
 
@@ -259,7 +264,7 @@ def _left_behind(
 # Changes to Marathon's records, by key. A value of None removes the record.
 
 
-def _inactive_jobs(records: Mapping[str, Any]) -> dict[str, Any]:
+def _deactivate_jobs(records: Mapping[str, Any]) -> dict[str, Any]:
     """Return the changes that disable all job schedules and forget all active runs.
 
     A run that was active continues in the old cluster, and must not start here too.
@@ -274,7 +279,7 @@ def _inactive_jobs(records: Mapping[str, Any]) -> dict[str, Any]:
     return changes
 
 
-def _scaled_to_zero(records: Mapping[str, Any], ids: Collection[str]) -> dict[str, Any]:
+def _scale_to_zero(records: Mapping[str, Any], ids: Collection[str]) -> dict[str, Any]:
     """Return the changes that scale these apps and pods to 0.
 
     Their instances are removed, except those with volumes. Those stay as stopped instances, so that their data is still

@@ -17,7 +17,7 @@ from functools import partial
 
 from mesosctl import tasks
 from mesosctl.engine import probe
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts
@@ -26,7 +26,7 @@ from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.addresses import AddressKind
 from mesosctl.operations.backup import server_files, trees
-from mesosctl.operations.backup.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
+from mesosctl.operations.backup.recovery_steps import BEFORE_MARATHON, DECISIVE, make_stop_steps, run_steps
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
@@ -43,7 +43,7 @@ from mesosctl.tasks import components
 from mesosctl.tasks.network import lost_hosts
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper import service as zookeeper_service
-from mesosctl.tasks.zookeeper.members import server_data
+from mesosctl.tasks.zookeeper.members import get_server_data
 from mesosctl.templates.filters import sh
 
 ANSWER = "off"
@@ -105,7 +105,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         Raises UsageError or RefusedError otherwise.
         """
-        self._lost = [remove.host_named(cluster, name) for name in dict.fromkeys(lost)]
+        self._lost = [remove.require_host(cluster, name) for name in dict.fromkeys(lost)]
         servers = cluster.with_role(Role.ZOOKEEPER)
         survivors = [host.name for host in servers if host.name not in lost]
         if not servers:
@@ -120,15 +120,15 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
                 "mesosctl remove HOST --force",
             )
 
-    def lost(self) -> Sequence[str]:
+    def list_lost_hosts(self) -> Sequence[str]:
         return [host.name for host in self._lost]
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        return [host for host in context.cluster.hosts if host.name not in self.lost()]
+        return [host for host in context.cluster.hosts if host.name not in self.list_lost_hosts()]
 
     def plan(self, context: ClusterReader) -> Rebuild:
         """Make sure that the lost hosts are really off, and find the survivor with the newest data."""
-        inventory = self._inventory(context.cluster)
+        inventory = self._edit_inventory(context.cluster)
         after = context.with_inventory(inventory)
         servers = after.cluster.with_role(Role.ZOOKEEPER)
         self._check_survivors(after)
@@ -137,32 +137,40 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         resumed = any(set(context.facts[host.name].zookeeper.peers) == members for host in servers)
         # A resumed run skips this check: the lost hosts are cut off by then, and there is no way back.
         if not resumed:
-            refuse(self._signs_of_life(context))
+            refuse(self._find_signs_of_life(context))
 
-        survivors = server_states(after.on(*servers))
-        newest_data = next(iter(survivors.values())).data(after.cluster)
+        survivors = fetch_server_states(after.on(*servers))
+        newest_data = next(iter(survivors.values())).extract_data(after.cluster)
 
         is_or_are = "Is" if len(self._lost) == 1 else "Are"
         rebuilding = after.accepting(*OVERRIDDEN)
         return Rebuild(
-            question=f"{is_or_are} {host_list(self.lost(), 60)} permanently switched off? To confirm, type {ANSWER}",
+            question=f"{is_or_are} {host_list(self.list_lost_hosts(), 60)} permanently switched off? To confirm, type {ANSWER}",
             answer=ANSWER,
             changes=[
-                PlannedRun(rebuilding, [_step("prepare"), *_software(after), _step("configure"), *_services()]),
-                PlannedRun(after, services.start_steps()),
+                PlannedRun(
+                    rebuilding,
+                    [
+                        _make_step("prepare"),
+                        *_make_install_steps(after),
+                        _make_step("configure"),
+                        *_make_client_steps(),
+                    ],
+                ),
+                PlannedRun(after, services.make_start_steps()),
             ],
             lost=self._lost,
             inventory=inventory,
             after=after.cluster,
             survivors=survivors,
             resumed=resumed,
-            losses=orphaned_workloads.of(
-                after, orphaned_workloads.ask(after), newest_data, trees.framework_id(newest_data)
+            losses=orphaned_workloads.compute_losses(
+                after, orphaned_workloads.gather_workloads(after), newest_data, trees.find_framework_id(newest_data)
             ),
         )
 
     def check(self, plan: Rebuild, context: ClusterReader) -> None:
-        losses = plan.losses.refusals(f"the data of {plan.newest} may lack the last changes")
+        losses = plan.losses.find_refusals(f"the data of {plan.newest} may lack the last changes")
         if refused := [loss for loss in losses if not context.accepted.covers(loss)]:
             raise RebuildRefusal(plan, refused)
 
@@ -172,15 +180,23 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         # Each phase is a run of its own. A host that fails drops out of a run, and the others must not go on to the
         # next phase without it.
-        run_steps(after, [Step(tasks.stage("prepare"), _prepared), *_software(after)], AGAIN)
-        run_steps(after, stop("marathon", "mesos-master", "zookeeper"), AGAIN)
+        run_steps(after, [Step(tasks.get_stage("prepare"), _resources_for_prepare), *_make_install_steps(after)], AGAIN)
+        run_steps(after, make_stop_steps("marathon", "mesos-master", "zookeeper"), AGAIN)
         if not plan.resumed:
-            run_steps(after, [Step(tasks.Stage("copy", "A copy of ZooKeeper's data", ()), partial(_copy, plan))], AGAIN)
-        run_steps(after, [_step("configure")], AGAIN)
+            run_steps(
+                after,
+                [Step(tasks.Stage("copy", "A copy of ZooKeeper's data", ()), partial(_resources_to_copy_data, plan))],
+                AGAIN,
+            )
+        run_steps(after, [_make_step("configure")], AGAIN)
 
         # Start the newest survivor, then the other ZooKeeper servers, and then the services that come before Marathon.
-        run_steps(after, [Step(tasks.Stage("newest", "The newest server", ()), partial(_started_first, plan))], AGAIN)
-        start = [services.start_steps()[0], *_services()]
+        run_steps(
+            after,
+            [Step(tasks.Stage("newest", "The newest server", ()), partial(_resources_to_start_newest, plan))],
+            AGAIN,
+        )
+        start = [services.make_start_steps()[0], *_make_client_steps()]
         run_steps(after, [step for step in start if step.stage.name in BEFORE_MARATHON], AGAIN)
 
         # A new master does not know the tasks of a lost agent, so Marathon learns that they are gone only when it
@@ -191,24 +207,24 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         for host in plan.lost:
             remove.cancel_drain(after, host)
-            remove.give_up_or_warn(after, host, volume_moves.hostnames(context.cluster, host))
+            remove.give_up_or_warn(after, host, volume_moves.list_agent_hostnames(context.cluster, host))
         orphaned_workloads.end_former_marathons(after, plan.losses.former_marathons)
         # If this machine has no operator's key, the next bootstrap updates the hosts' SSH files.
         if after.cluster.keys.operator_public:
-            run_steps(after, [_step("access")], AGAIN)
+            run_steps(after, [_make_step("access")], AGAIN)
         orphaned_workloads.await_release(after, plan.losses)
 
         context.write_inventory(plan.inventory)
         return Outcome()
 
-    def _inventory(self, cluster: Cluster) -> bytes:
+    def _edit_inventory(self, cluster: Cluster) -> bytes:
         """Return the text of the inventory with the lost hosts moved to `lost_hosts`, and an automatic
         `mesos.quorum`.
         """
         text = edit.with_automatic_quorum(cluster.path, edit.read(cluster.path))
         for host in self._lost:
             text = edit.without_host(cluster.path, host.name, text)
-            text = edit.with_lost_host(cluster.path, text, remove.address_of(host))
+            text = edit.with_lost_host(cluster.path, text, remove.require_ip_address(host))
         return text
 
     def _check_survivors(self, after: ClusterReader) -> None:
@@ -222,10 +238,10 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         if unreachable:
             raise RefusedError(
                 f"{host_list(unreachable, 60)} cannot be reached either; nothing was changed",
-                fix=f"bring it back, or list it too: mesosctl recover quorum {' '.join([*self.lost(), *unreachable])}",
+                fix=f"bring it back, or list it too: mesosctl recover quorum {' '.join([*self.list_lost_hosts(), *unreachable])}",
             )
 
-    def _signs_of_life(self, context: ClusterReader) -> list[Problem]:
+    def _find_signs_of_life(self, context: ClusterReader) -> list[Problem]:
         """Return a refusal for each lost host that this machine or another host can still reach.
 
         If there is none, but a survivor is part of a quorum, return a refusal for that instead.
@@ -242,7 +258,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         # Let the other hosts try the ports of the lost ones.
         with context.on(*(host for host in self.hosts(context) if host.name in context.facts)).open_run() as run:
-            answers = probe.ask(run, "lost hosts", lambda host: _knocks(context.cluster, self._lost))
+            answers = probe.ask(run, "lost hosts", lambda host: _build_port_probe(context.cluster, self._lost))
         raise_if_failed(run.report, "then run this again")
         for name in sorted(answers):
             for reached in set(answers[name].all("reached")):
@@ -256,7 +272,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             for name, reaching in reached_from.items()
             if reaching
         ]
-        if not refusals and (serving := [host.name for host in disasters.serving(context.cluster, context.facts)]):
+        if not refusals and (
+            serving := [host.name for host in disasters.list_serving_hosts(context.cluster, context.facts)]
+        ):
             what = "its ZooKeeper is part of a quorum, so it still reaches one of the others"
             return [Problem("host-not-lost", tuple(serving), what, "mesosctl status shows the ensemble")]
         return refusals
@@ -267,14 +285,14 @@ def _may_be_forwarded(host: Host) -> bool:
     return bool(host.ssh.address or (host.place and host.place.kind in (AddressKind.FOUND, AddressKind.GIVEN)))
 
 
-def _knocks(cluster: Cluster, lost: Sequence[Host]) -> str:
+def _build_port_probe(cluster: Cluster, lost: Sequence[Host]) -> str:
     """Return a shell program that reports which lost hosts answer on their SSH, ZooKeeper or master ports."""
     ports = (cluster.zookeeper.client_port, cluster.zookeeper.election_port, cluster.mesos.master.port)
     lines = (f"{host.name} {host.address} {port}" for host in lost for port in (host.sshd_port, *ports))
-    return script("operations/recovery/recover_quorum.sh", {"knocks": "\n".join(lines)})
+    return render_script("operations/recovery/recover_quorum.sh", {"knocks": "\n".join(lines)})
 
 
-def server_states(servers: ClusterReader) -> dict[str, ServerState]:
+def fetch_server_states(servers: ClusterReader) -> dict[str, ServerState]:
     """Fetch the data of the ZooKeeper servers that have any, and return it by host name, the newest first.
 
     Raises RefusedError if no server has data or if one has damaged files, and MesosctlError for other failures.
@@ -284,7 +302,7 @@ def server_states(servers: ClusterReader) -> dict[str, ServerState]:
         for host in run.hosts:
             facts = servers.facts[host.name]
             try:
-                if server_data(servers.cluster, facts).commits:
+                if get_server_data(servers.cluster, facts).commits:
                     states[host.name] = server_files.fetch(run, host, facts.zookeeper)
             except server_files.DamagedFiles as error:
                 fix = "move its version-2 folders away, then run this again: it will copy the data of another survivor"
@@ -296,24 +314,24 @@ def server_states(servers: ClusterReader) -> dict[str, ServerState]:
     return dict(sorted(states.items(), key=lambda item: (item[1].epoch, item[1].zxid), reverse=True))
 
 
-def _step(name: str) -> Step:
-    return Step(tasks.stage(name), partial(tasks.resources_of, tasks.stage(name)))
+def _make_step(name: str) -> Step:
+    return Step(tasks.get_stage(name), partial(tasks.resources_of, tasks.get_stage(name)))
 
 
-def _services() -> list[Step]:
+def _make_client_steps() -> list[Step]:
     """Return the steps that configure and start the services which come after ZooKeeper.
 
     They apply whole stages, because some of these services have settings that name the lost hosts.
     """
-    return [services.started(step.stage) for step in services.start_steps()[1:]]
+    return [services.make_starting_step(step.stage) for step in services.make_start_steps()[1:]]
 
 
-def _prepared(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _resources_for_prepare(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources of the stage `prepare`, with the service that cuts off the lost hosts set to start.
 
     Its routes must be in place now, even if no master runs.
     """
-    resources = tasks.resources_of(tasks.stage("prepare"), cluster, host, facts)
+    resources = tasks.resources_of(tasks.get_stage("prepare"), cluster, host, facts)
     fence = lost_hosts.SERVICE
     return [
         replace(resource, start=True) if isinstance(resource, Service) and resource.name == fence else resource
@@ -321,7 +339,7 @@ def _prepared(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     ]
 
 
-def _software(after: ClusterReader) -> list[Step]:
+def _make_install_steps(after: ClusterReader) -> list[Step]:
     """Return a step that installs packages on the hosts that take over a role of the lost ones, if there are any.
 
     The other hosts are left out, because a recovery must not upgrade them.
@@ -331,10 +349,10 @@ def _software(after: ClusterReader) -> list[Step]:
         if member.name not in after.facts:
             continue
         enabled = after.facts[member.name].enabled
-        if any(component.service not in enabled for component in components.of(member)):
+        if any(component.service not in enabled for component in components.list_components(member)):
             hosts_with_new_role.add(member.name)
 
-    step = _step("packages")
+    step = _make_step("packages")
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         return step.resources(cluster, host, facts) if host.name in hosts_with_new_role else []
@@ -342,7 +360,7 @@ def _software(after: ClusterReader) -> list[Step]:
     return [Step(step.stage, resources)] if hosts_with_new_role else []
 
 
-def _copy(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _resources_to_copy_data(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the commands that keep a copy of a survivor's ZooKeeper data on its host."""
     if host.name not in plan.survivors:
         return []
@@ -357,14 +375,14 @@ def _copy(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Res
     return copies
 
 
-def _started_first(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _resources_to_start_newest(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that start ZooKeeper on the newest survivor, and none for other hosts.
 
     Alone, that server can only wait for an election, so it counts as ready as soon as it answers.
     """
     if host.name != plan.newest:
         return []
-    answers = f"{zookeeper_service.srvr(cluster)} | grep -q ."
+    answers = f"{zookeeper_service.build_srvr_command(cluster)} | grep -q ."
     resources = zookeeper_service.resources(cluster, host, facts)
     return [
         replace(resource, start=True, ready=answers) if isinstance(resource, Service) else resource

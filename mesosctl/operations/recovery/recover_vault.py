@@ -4,7 +4,7 @@ The control machine, where mesosctl runs, keeps the cluster's certificates and p
 is one certificate authority (CA) with one set of passwords, and a "rotation" replaces one generation by the next.
 
 The hosts have all passwords and their own certificates, but not the CA's private key. So what they have is stored as
-the old generation of a rotation that has just begun. `secure.rotate` then finishes that rotation, without an outage.
+the old generation of a rotation that has just begun. `secure.rotate_secrets` then finishes that rotation, without an outage.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from datetime import UTC, datetime
 from mesosctl.engine.probe import ask
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Role
-from mesosctl.model.private_files import keep_copy, state_folder
+from mesosctl.model.private_files import keep_copy, lock_state_folder
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import AGENT, SEED, Certified, Generation, Identity, Vault, agent_principal, authorities
+from mesosctl.model.vault import AGENT, SEED, Certified, Generation, Identity, Vault, agent_principal, parse_authorities
 from mesosctl.operations import workflow
 from mesosctl.operations.access import secure
 from mesosctl.operations.base import Impact, Operation, Plan, PlannedRun, Precondition
@@ -29,7 +29,7 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_f
 from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.preconditions import LOST, require_all_hosts_selected
 from mesosctl.security import certificates, held, vault
-from mesosctl.security.secured import secured
+from mesosctl.security.secured import apply_vault
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common import configuration_directory, has_made_login
 from mesosctl.tasks.mesos.security import SEEDS
@@ -81,18 +81,18 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         unreachable = list(context.unreachable)
         if not any(trusted.values()):
             if unreachable:
-                raise _no_master(context)
+                raise _make_no_master_error(context)
             raise RefusedError("no host has certificates or passwords to recover", fix="run: mesosctl secure")
 
         # The stored vault is usable only if it matches the CAs that the hosts trust.
         stored = vault.read(ClusterState(cluster.state_dir))
-        usable = None if authority.out_of_date(cluster, trusted) else stored
+        usable = None if authority.check_machine_is_current(cluster, trusted) else stored
         # Without the CA's key no certificate can be issued, so a rotation to a new CA has to begin.
         if usable and not usable.newest.authority.key:
-            usable = vault.with_successor(replace(usable, hosts={}), cluster)
-            context = context.with_cluster(secured(cluster, usable)).with_resolved_cluster()
+            usable = vault.add_new_generation(replace(usable, hosts={}), cluster)
+            context = context.with_cluster(apply_vault(cluster, usable)).with_resolved_cluster()
         if usable and not usable.rotating:
-            return RecoveryPlan(pending=False, behind=authority.behind(cluster, context.facts))
+            return RecoveryPlan(pending=False, behind=authority.find_hosts_behind(cluster, context.facts))
 
         plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
         if not unreachable:
@@ -102,11 +102,11 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         if usable and usable is stored and not usable.is_recovering:
             return plan
 
-        files = _read_hosts(context)
-        recovered = usable or from_masters(cluster, files)
+        files = _read_host_files(context)
+        recovered = usable or rebuild_vault(cluster, files)
         if not recovered:
-            raise _no_master(context)
-        return replace(plan, recovered=with_certificates(recovered, files), replaces=bool(stored and not usable))
+            raise _make_no_master_error(context)
+        return replace(plan, recovered=add_host_certificates(recovered, files), replaces=bool(stored and not usable))
 
     def impact(self, plan: RecoveryPlan, context: ClusterReader) -> Impact:
         if plan.unreachable:
@@ -119,7 +119,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         if plan.recovered:
             state = ClusterState(context.cluster.state_dir)
             context.record_change("certificates and passwords")
-            with state_folder(state):
+            with lock_state_folder(state):
                 if plan.replaces:
                     keep_copy(state.secrets, KEPT)
                 vault.write(state, plan.recovered)
@@ -130,10 +130,10 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
                 f"{host_list(plan.unreachable, 60)} cannot be reached",
                 fix=f"bring it back, and run this again. {LOST}",
             )
-        return secure.rotate(context.accepting(secure.FRAMEWORKS), pause=self._pause)
+        return secure.rotate_secrets(context.accepting(secure.FRAMEWORKS), pause=self._pause)
 
 
-def from_masters(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | None:
+def rebuild_vault(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | None:
     """Return a vault with the generations that the masters accept, followed by a new one.
 
     Returns None if no master has intact files. Masters with the most common `ca.pem` are tried first. One master is
@@ -144,28 +144,30 @@ def from_masters(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | No
     for master in sorted(masters, key=lambda master: -agreeing[master["ca.pem"]]):
         try:
             seeds = json.loads(master[SEEDS] or "{}")
-            generations = _generations(cluster, master, seeds.get("generations", ()))
-            revoked = vault.revocations(seeds.get("revoked", ()))
+            generations = _parse_generations(cluster, master, seeds.get("generations", ()))
+            revoked = vault.parse_revocations(seeds.get("revoked", ()))
         except (ValueError, LookupError, TypeError, AttributeError):
             continue
         if generations:
-            return vault.with_successor(Vault(generations, {}, vault.password(), revoked=revoked), cluster)
+            return vault.add_new_generation(Vault(generations, {}, vault.generate_password(), revoked=revoked), cluster)
     return None
 
 
-def with_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> Vault:
+def add_host_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> Vault:
     """Return the vault with the certificates that the hosts have. Those stay in use until all hosts trust the new
     CA.
     """
     hosts: dict[str, Certified] = {}
     for name, host_files in files.items():
-        if certified := _certified(host_files, recovered):
+        if certified := _read_certificate(host_files, recovered):
             is_for_clients_too = certificates.identifies_clients(certified.identity.certificate)
             hosts[name if is_for_clients_too else agent_principal(name)] = certified
     return replace(recovered, hosts={**recovered.hosts, **hosts})
 
 
-def _generations(cluster: Cluster, master: HostFiles, seeds: Sequence[Mapping[str, str]]) -> tuple[Generation, ...]:
+def _parse_generations(
+    cluster: Cluster, master: HostFiles, seeds: Sequence[Mapping[str, str]]
+) -> tuple[Generation, ...]:
     """Return the generations that a master's files contain: one for each CA in its `ca.pem`, without the CA's key.
 
     All files list the generations in the same order. A password that the inventory sets itself belongs to no
@@ -175,30 +177,32 @@ def _generations(cluster: Cluster, master: HostFiles, seeds: Sequence[Mapping[st
     logins = [master["zk"].removeprefix("zk://").rpartition("@")[0], *master["zk-logins"].split()]
     zookeeper_passwords = [login.partition(":")[2] for login in logins if login and has_made_login(cluster)]
     if not zookeeper_passwords:
-        zookeeper_passwords = [vault.password()]
+        zookeeper_passwords = [vault.generate_password()]
 
     generations = []
-    for index, certificate in enumerate(held.blocks(master["ca.pem"], "CERTIFICATE")):
-        [created_at] = (entry.made for entry in authorities(certificate))
+    for index, certificate in enumerate(held.find_pem_blocks(master["ca.pem"], "CERTIFICATE")):
+        [created_at] = (entry.made for entry in parse_authorities(certificate))
         passwords: dict[str, str] = {}
         for principal in vault.PRINCIPALS:
             if principal == AGENT and seeds:
                 continue
             listed = [entry["secret"] for entry in credentials if entry["principal"] == principal]
-            passwords[principal] = _nth(listed, index)
+            passwords[principal] = _pick_password(listed, index)
         passwords |= {name: seeds[index][name] for name in (AGENT, SEED) if seeds}
         seconds = datetime.fromisoformat(created_at).replace(tzinfo=UTC).timestamp()
-        generations.append(Generation(seconds, Identity(certificate, ""), passwords, _nth(zookeeper_passwords, index)))
+        generations.append(
+            Generation(seconds, Identity(certificate, ""), passwords, _pick_password(zookeeper_passwords, index))
+        )
     return tuple(generations)
 
 
-def _certified(files: HostFiles, recovered: Vault) -> Certified | None:
+def _read_certificate(files: HostFiles, recovered: Vault) -> Certified | None:
     """Return a host's certificate and key, or None unless they match and one of the vault's CAs has issued them."""
     pem = files["certificate.pem"] + files["key.pem"] or files[KEYSTORE]
-    return certificates.adopted(held.identity_in(pem), recovered.trusted)
+    return certificates.adopt_certificate(held.parse_identity(pem), recovered.trusted)
 
 
-def _read_hosts(context: ClusterReader) -> dict[str, HostFiles]:
+def _read_host_files(context: ClusterReader) -> dict[str, HostFiles]:
     """Read `FILES` and ZooKeeper's keystore from all reachable hosts, and return them by host name."""
     paths = {name: f"{configuration_directory(context.cluster)}/{name}" for name in FILES} | {KEYSTORE: KEYSTORE}
     program = "".join(f'tell {name} "$(base64 -w 0 {sh(path)} 2>/dev/null)"\n' for name, path in paths.items())
@@ -211,7 +215,7 @@ def _read_hosts(context: ClusterReader) -> dict[str, HostFiles]:
     }
 
 
-def _no_master(context: ClusterReader) -> MesosctlError:
+def _make_no_master_error(context: ClusterReader) -> MesosctlError:
     """Return the error for a cluster whose masters cannot be reached, or have no intact files."""
     masters = [host.name for host in context.cluster.with_role(Role.MASTER)]
     for name, failure in context.unreachable.items():
@@ -224,6 +228,6 @@ def _no_master(context: ClusterReader) -> MesosctlError:
     )
 
 
-def _nth(values: Sequence[str], index: int) -> str:
+def _pick_password(values: Sequence[str], index: int) -> str:
     """Return the password of the generation at `index`. One that a rotation does not replace is listed only once."""
     return values[min(index, len(values) - 1)]

@@ -17,14 +17,14 @@ from mesosctl.errors import RefusedError
 from mesosctl.inspection import disasters
 from mesosctl.model import Role
 from mesosctl.operations.backup import trees
-from mesosctl.operations.backup.recovery_steps import run_steps, stop
+from mesosctl.operations.backup.recovery_steps import make_stop_steps, run_steps
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import ClusterReader, ClusterWriter, Reader
 from mesosctl.operations.parts import services
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.orphaned_workloads import Losses
-from mesosctl.operations.recovery.recover_quorum import AGAIN, server_states
+from mesosctl.operations.recovery.recover_quorum import AGAIN, fetch_server_states
 from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
@@ -70,25 +70,25 @@ class RefillServers(Operation[Refill, Outcome]):
 
     def plan(self, context: ClusterReader) -> Refill:
         cluster = context.cluster
-        servers = _diagnosed(context)
+        servers = _require_minority(context)
         _require_same_members(context, servers)
-        survivors = server_states(_on(context, servers.survivors))
-        state = next(iter(survivors.values())).data(cluster)
-        workloads = orphaned_workloads.ask(context)
+        survivors = fetch_server_states(_select_hosts(context, servers.survivors))
+        state = next(iter(survivors.values())).extract_data(cluster)
+        workloads = orphaned_workloads.gather_workloads(context)
 
         return Refill(
             question=f"Continue with the data of {host_list(servers.survivors, 60)}?",
             changes=[
-                PlannedRun(_on(context, servers.needed), _installation()),
-                PlannedRun(_on(context, (*servers.survivors, *servers.needed)), _start()),
+                PlannedRun(_select_hosts(context, servers.needed), _make_install_steps()),
+                PlannedRun(_select_hosts(context, (*servers.survivors, *servers.needed)), _make_start_steps()),
             ],
             servers=servers,
             survivors=survivors,
-            losses=orphaned_workloads.of(context, workloads, state, trees.framework_id(state)),
+            losses=orphaned_workloads.compute_losses(context, workloads, state, trees.find_framework_id(state)),
         )
 
     def check(self, plan: Refill, context: ClusterReader) -> None:
-        losses = plan.losses.refusals(f"the data of {plan.newest} may lack the last changes")
+        losses = plan.losses.find_refusals(f"the data of {plan.newest} may lack the last changes")
         if refused := [loss for loss in losses if not context.accepted.covers(loss)]:
             raise RefillRefusal(plan, refused)
 
@@ -98,19 +98,19 @@ class RefillServers(Operation[Refill, Outcome]):
     def apply(self, plan: Refill, context: ClusterWriter) -> Outcome:
         servers = plan.servers
         # Servers that have only lost a disk may be running.
-        run_steps(_on(context, servers.empty), stop("zookeeper"), AGAIN)
-        run_steps(_on(context, servers.needed), _installation(), AGAIN)
-        run_steps(_on(context, (*servers.survivors, *servers.needed)), _start(), AGAIN)
+        run_steps(_select_hosts(context, servers.empty), make_stop_steps("zookeeper"), AGAIN)
+        run_steps(_select_hosts(context, servers.needed), _make_install_steps(), AGAIN)
+        run_steps(_select_hosts(context, (*servers.survivors, *servers.needed)), _make_start_steps(), AGAIN)
         return Outcome()
 
 
-def _diagnosed(context: ClusterReader) -> Minority:
+def _require_minority(context: ClusterReader) -> Minority:
     """Return which servers still have the data and which are empty.
 
     Raises RefusedError if the ensemble has not lost its quorum to empty servers.
     """
     cluster, facts = context.cluster, context.facts
-    if servers := minority.find(cluster, facts):
+    if servers := minority.find_minority(cluster, facts):
         return servers
 
     refuse(disasters.diagnose(cluster, facts, context.unreachable))
@@ -134,24 +134,24 @@ def _require_same_members(context: ClusterReader, servers: Minority) -> None:
             )
 
 
-def _on(context: Reader, names: tuple[str, ...]) -> Reader:
+def _select_hosts(context: Reader, names: tuple[str, ...]) -> Reader:
     """Return a context for these hosts, in which the safety checks of `OVERRIDDEN` are accepted."""
     return context.on(*map(context.cluster.host, names)).accepting(*OVERRIDDEN)
 
 
-def _installation() -> list[Step]:
+def _make_install_steps() -> list[Step]:
     """Return the steps that install and configure ZooKeeper on an empty host.
 
     Mesos is not installed, because its version may differ from the survivors'. `bootstrap` knows how to upgrade.
     """
     stages = (
-        tasks.stage("access"),
-        tasks.stage("prepare"),
-        replace(tasks.stage("packages"), components=("tools", "java", "zookeeper_package")),
-        replace(tasks.stage("configure"), components=("identity", "zookeeper")),
+        tasks.get_stage("access"),
+        tasks.get_stage("prepare"),
+        replace(tasks.get_stage("packages"), components=("tools", "java", "zookeeper_package")),
+        replace(tasks.get_stage("configure"), components=("identity", "zookeeper")),
     )
     return [Step(stage, partial(tasks.resources_of, stage)) for stage in stages]
 
 
-def _start() -> list[Step]:
-    return [services.started(tasks.stage("zookeeper"))]
+def _make_start_steps() -> list[Step]:
+    return [services.make_starting_step(tasks.get_stage("zookeeper"))]

@@ -23,16 +23,16 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability, MarathonKind
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN
-from mesosctl.operations.agents.drain import drained_hosts
+from mesosctl.operations.agents.drain import find_drained_hosts
 from mesosctl.operations.apps.restored import await_tasks
 from mesosctl.operations.backup import instances, recovery_steps, saved_apps, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Data, SavedVolume, UnsavedInstance
 from mesosctl.operations.backup.recovery_steps import (
     BEFORE_MARATHON,
     DECISIVE,
+    make_client_stop_steps,
     run_steps,
     start_zookeeper,
-    stop_clients,
 )
 from mesosctl.operations.backup.volumes import SavedData, is_selected, require_matches
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
@@ -44,11 +44,11 @@ from mesosctl.operations.recovery.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.operations.storage import fill_cost
 from mesosctl.operations.storage.fill_cost import Fill, FillCost
-from mesosctl.operations.storage.volume_data import previous_place
-from mesosctl.operations.storage.volumes import measured_holdings
+from mesosctl.operations.storage.volume_data import locate_previous_contents
+from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks.safety_checks import runtime, zookeeper_state
 from mesosctl.transport import TransportError
 
@@ -150,39 +150,41 @@ class Restore(Operation[RestorePlan, Restored]):
 
     def preconditions(self) -> Sequence[Precondition]:
         return [
-            self._valid_backup,
+            self._check_backup_intact,
             require_reachable(*DECISIVE),
-            lambda context: check_programs(context.cluster, context.facts, self.data),
-            self._can_fill,
+            lambda context: check_marathon_kind(context.cluster, context.facts, self.data),
+            self._check_can_fill,
             lambda context: secret_keys.check(context.cluster, self.data),
             lambda context: check_login(context.cluster, context.facts),
         ]
 
     def plan(self, context: ClusterReader) -> RestorePlan:
-        plan = self._plan(context, zookeeper_serves=bool(disasters.serving(context.cluster, context.facts)))
+        plan = self._build_plan(
+            context, zookeeper_serves=bool(disasters.list_serving_hosts(context.cluster, context.facts))
+        )
         has_trash = context.cluster.can(Capability.TRASH)
-        cost = fill_cost.estimate(plan.fills, measured_holdings(context)) if has_trash and plan.fills else FillCost()
-        return replace(plan, changes=[recovery_steps.start(context)], has_trash=has_trash, cost=cost)
+        cost = fill_cost.estimate(plan.fills, measure_holdings(context)) if has_trash and plan.fills else FillCost()
+        return replace(plan, changes=[recovery_steps.plan_start(context)], has_trash=has_trash, cost=cost)
 
     def check(self, plan: RestorePlan, context: ClusterReader) -> None:
         check_lost(plan, context.accepted, self.made)
 
-    def _plan(self, context: ClusterReader, *, zookeeper_serves: bool) -> RestorePlan:
+    def _build_plan(self, context: ClusterReader, *, zookeeper_serves: bool) -> RestorePlan:
         """Compare the backup with what ZooKeeper and the agents have now, and return the plan.
 
         If ZooKeeper does not serve, its data counts as empty.
         """
         present = Data({}, {})
         if zookeeper_serves:
-            with znodes.connected(context.cluster) as zookeeper:
-                present = trees.read(zookeeper, context.cluster)
+            with znodes.open_zookeeper(context.cluster) as zookeeper:
+                present = trees.read_all(zookeeper, context.cluster)
 
-        interrupted, question = trees.interrupted(present), f"Restore this into {context.cluster.name}?"
-        arrival = self._arrival(context)
-        backup = self._backup(arrival)
+        interrupted, question = trees.find_interrupted_restore(present), f"Restore this into {context.cluster.name}?"
+        arrival = self._adapt_if_outgrowing(context)
+        backup = self._select_data(arrival)
 
         # An earlier restore has written the state, and was interrupted while it filled the volumes.
-        if interrupted is None and (unfilled := self._to_fill(present)):
+        if interrupted is None and (unfilled := self._select_unfilled(present)):
             nothing = trees.Lost((), ())
             return RestorePlan(
                 question=question,
@@ -191,61 +193,65 @@ class Restore(Operation[RestorePlan, Restored]):
                 lost=nothing,
                 empty_volumes=[],
                 filled=unfilled,
-                fills=self._fills(context.cluster, present),
+                fills=self._plan_fills(context.cluster, present),
                 only_fills=True,
-                places=instances.hosts_by_app(present),
+                places=instances.list_hosts_by_app(present),
                 arrival=arrival,
             )
 
         if arrival and interrupted is None:
             outgrowing.require_empty(context.cluster, present)
-        workloads = orphaned_workloads.ask(context)
-        restored_data = self._fitted(backup, present, workloads)
-        framework = trees.framework_after(restored_data, present, workloads.summary)
-        agent_losses = orphaned_workloads.of(
-            context, workloads, restored_data, framework, former=trees.framework_id(present)
+        workloads = orphaned_workloads.gather_workloads(context)
+        restored_data = self._fit_to_cluster(backup, present, workloads)
+        framework = trees.choose_framework_id(restored_data, present, workloads.summary)
+        agent_losses = orphaned_workloads.compute_losses(
+            context, workloads, restored_data, framework, former=trees.find_framework_id(present)
         )
-        lost = trees.lost(present, backup)
+        lost = trees.find_losses(present, backup)
         # An app that still has tasks is lost too, even if ZooKeeper no longer knows it.
-        unknown_apps = {task.app for task in agent_losses.tasks if task.app} - trees.apps(backup).keys()
-        knows_agents = trees.agents(present) or not workloads.unasked
+        unknown_apps = {task.app for task in agent_losses.tasks if task.app} - trees.list_app_versions(backup).keys()
+        knows_agents = trees.list_agent_ids(present) or not workloads.unasked
 
         return RestorePlan(
             question=question,
             resumed=interrupted is not None,
             starts_zookeeper=not zookeeper_serves,
-            others=trees.missing(backup, present) if interrupted is None else interrupted,
+            others=trees.find_missing_trees(backup, present) if interrupted is None else interrupted,
             lost=replace(lost, apps=tuple(sorted({*lost.apps, *unknown_apps}))),
-            empty_volumes=trees.without_volumes(restored_data, present, workloads.summary) if knows_agents else [],
-            unsaved=instances.starting_empty(self.unsaved, restored_data, present, workloads.summary),
+            empty_volumes=trees.find_apps_without_volumes(restored_data, present, workloads.summary)
+            if knows_agents
+            else [],
+            unsaved=instances.find_instances_starting_empty(self.unsaved, restored_data, present, workloads.summary),
             workloads=workloads,
             losses=agent_losses,
-            ending_runs=sorted(trees.active_runs(present) - trees.active_runs(backup)),
-            filled=self._to_fill(restored_data),
-            fills=self._fills(context.cluster, restored_data),
-            places=instances.hosts_by_app(restored_data),
-            previous=list(self._previous_places(context.cluster, restored_data, workloads)),
+            ending_runs=sorted(trees.list_active_runs(present) - trees.list_active_runs(backup)),
+            filled=self._select_unfilled(restored_data),
+            fills=self._plan_fills(context.cluster, restored_data),
+            places=instances.list_hosts_by_app(restored_data),
+            previous=list(self._list_set_aside_places(context.cluster, restored_data, workloads)),
             arrival=arrival,
         )
 
-    def _arrival(self, context: ClusterReader) -> outgrowing.Arrival | None:
+    def _adapt_if_outgrowing(self, context: ClusterReader) -> outgrowing.Arrival | None:
         """Return the backup adapted to another Mesos, or None if the cluster needs no such adaptation."""
-        if not outgrowing.applies(context.cluster, context.facts, self.data):
+        if not outgrowing.is_outgrowing(context.cluster, context.facts, self.data):
             return None
-        return outgrowing.arrival(context.cluster, self.data, self.saved.volumes if self.saved else (), self.logins)
+        return outgrowing.adapt_backup(
+            context.cluster, self.data, self.saved.volumes if self.saved else (), self.logins
+        )
 
-    def _backup(self, arrival: outgrowing.Arrival | None) -> Data:
+    def _select_data(self, arrival: outgrowing.Arrival | None) -> Data:
         return arrival.data if arrival else self.data
 
-    def _previous_places(self, cluster: Cluster, data: Data, workloads: Workloads) -> Iterator[tuple[str, str]]:
+    def _list_set_aside_places(self, cluster: Cluster, data: Data, workloads: Workloads) -> Iterator[tuple[str, str]]:
         """Yield the host and the path at which the old contents of each replaced volume will be set aside."""
-        filled = {volume.instance for volume in self._to_fill(data)}
-        replaced = {volume.id for volume in instances.volumes(data) if volume.instance in filled}
+        filled = {volume.instance for volume in self._select_unfilled(data)}
+        replaced = {volume.id for volume in instances.list_volumes(data) if volume.instance in filled}
         for volume in workloads.volumes:
-            if volume.id in replaced and (place := previous_place(cluster, volume)):
+            if volume.id in replaced and (place := locate_previous_contents(cluster, volume)):
                 yield volume.host, place
 
-    def _fitted(self, backup: Data, present: Data, workloads: Workloads) -> Data:
+    def _fit_to_cluster(self, backup: Data, present: Data, workloads: Workloads) -> Data:
         """Return the backup's data with each instance on its present volumes, and held if those are to be filled."""
         filling = instances.Filling()
         if self.saved:
@@ -254,23 +260,23 @@ class Restore(Operation[RestorePlan, Restored]):
                 saved={volume.instance for volume in self.saved.volumes},
                 replaced={volume.instance for volume in self.saved.volumes if is_selected(volume.app, self.replaced)},
             )
-        return instances.fitted(backup, present, workloads.summary, filling)
+        return instances.fit_instances(backup, present, workloads.summary, filling)
 
-    def _to_fill(self, data: Data) -> list[SavedVolume]:
+    def _select_unfilled(self, data: Data) -> list[SavedVolume]:
         """Return the saved volumes whose instances are held in `data`, a state of Marathon, until they are filled."""
         if not self.saved:
             return []
-        held = instances.unfilled(data, self.saved.hold_reason)
+        held = instances.find_unfilled_instances(data, self.saved.hold_reason)
         return [volume for volume in self.saved.volumes if volume.instance in held]
 
-    def _fills(self, cluster: Cluster, data: Data) -> list[Fill]:
+    def _plan_fills(self, cluster: Cluster, data: Data) -> list[Fill]:
         """Return the size of each volume that is still to be filled in `data`, and where it is or may be created."""
-        filled = self._to_fill(data)
+        filled = self._select_unfilled(data)
         if not (filled and self.saved):
             return []
-        existing = {(volume.instance, volume.path): volume.id for volume in instances.volumes(data)}
+        existing = {(volume.instance, volume.path): volume.id for volume in instances.list_volumes(data)}
         apps = saved_apps.select(self.data, (), {volume.app for volume in filled})
-        hosts = {app.id: fill_cost.possible_hosts(cluster, app.definition) for app in apps}
+        hosts = {app.id: fill_cost.list_possible_hosts(cluster, app.definition) for app in apps}
         return [
             Fill(
                 size=self.saved.size_of(volume),
@@ -289,20 +295,25 @@ class Restore(Operation[RestorePlan, Restored]):
             context = start_zookeeper(context, "Nothing was restored. Run this again once ZooKeeper can start.")
         if plan.starts_zookeeper or context.shows_preview:
             # Plan again: ZooKeeper could not be read before, or apps may have changed while the operator was asked.
-            plan = self._plan(context, zookeeper_serves=True)
+            plan = self._build_plan(context, zookeeper_serves=True)
             check_lost(plan, context.accepted, self.made, "nothing was restored")
 
         empty: Sequence[str] = ()
         if plan.only_fills:
-            run_steps(context, services.start_steps(), NOT_FILLED)
+            run_steps(context, services.make_start_steps(), NOT_FILLED)
         else:
             empty = self._restore_state(plan, context)
-        self._fill(context)
+        self._fill_volumes(context)
 
-        drained = drained_hosts(context)
+        drained = find_drained_hosts(context)
         waiting = {app: [drained[name] for name in names if name in drained] for app, names in plan.places.items()}
         with context.apis() as apis:
-            await_tasks(apis.marathon, trees.tasks(self._backup(plan.arrival)), context.events.say, drained=waiting)
+            await_tasks(
+                apis.marathon,
+                trees.count_running_tasks(self._select_data(plan.arrival)),
+                context.events.say,
+                drained=waiting,
+            )
         return Restored(empty_volumes=empty, filled=plan.filled)
 
     def _restore_state(self, plan: RestorePlan, context: ClusterWriter) -> list[str]:
@@ -311,21 +322,21 @@ class Restore(Operation[RestorePlan, Restored]):
         Returns the apps that start with an empty volume. The masters are restored and started before Marathon's state
         is written. Only they know the agents, and hence which tasks of the backup may still be running.
         """
-        cluster, start, backup = context.cluster, services.start_steps(), self._backup(plan.arrival)
+        cluster, start, backup = context.cluster, services.make_start_steps(), self._select_data(plan.arrival)
         secret_keys.install(context, self.keys)
-        run_steps(context, stop_clients(), NOT_STOPPED)
+        run_steps(context, make_client_stop_steps(), NOT_STOPPED)
 
-        with _writing(context, "the masters' state") as zookeeper:
+        with _open_for_writing(context, "the masters' state") as zookeeper:
             trees.write_masters(zookeeper, cluster, backup, plan.others)
         run_steps(context, [step for step in start if step.stage.name in BEFORE_MARATHON], UNFINISHED)
         orphaned_workloads.end_former_marathons(context, plan.losses.former_marathons)
 
-        with _writing(context, "Marathon's state") as zookeeper:
-            data = self._fitted(backup, trees.read(zookeeper, cluster), plan.workloads)
+        with _open_for_writing(context, "Marathon's state") as zookeeper:
+            data = self._fit_to_cluster(backup, trees.read_all(zookeeper, cluster), plan.workloads)
             empty = trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
         if empty:
             context.events.say(
-                f"{some(empty, 'in all')}: will start with an empty volume, because no agent has its old one"
+                f"{list_some(empty, 'in all')}: will start with an empty volume, because no agent has its old one"
             )
 
         rest = [step for step in start if step.stage.name not in BEFORE_MARATHON]
@@ -333,7 +344,7 @@ class Restore(Operation[RestorePlan, Restored]):
         orphaned_workloads.await_release(context, plan.losses)
         return empty
 
-    def _fill(self, context: ClusterWriter) -> None:
+    def _fill_volumes(self, context: ClusterWriter) -> None:
         if not self.saved:
             return
         try:
@@ -342,7 +353,7 @@ class Restore(Operation[RestorePlan, Restored]):
             context.events.warn(f"\n{NOT_FILLED}")
             raise
 
-    def _can_fill(self, context: ClusterReader) -> None:
+    def _check_can_fill(self, context: ClusterReader) -> None:
         """Refuse the restore if `replaced` names an app without saved volumes, or if Marathon cannot hold instances.
 
         The Marathon of an earlier release would ignore the holds, and start the apps on empty volumes.
@@ -359,17 +370,17 @@ class Restore(Operation[RestorePlan, Restored]):
             except ResidentsUnsupported as error:
                 raise RefusedError(f"the backup has volumes, and {error.what}", fix=error.fix) from None
 
-    def _valid_backup(self, context: ClusterReader) -> None:
-        if damage := trees.damage(self.data):
+    def _check_backup_intact(self, context: ClusterReader) -> None:
+        if damage := trees.find_damage(self.data):
             raise RefusedError(f"the backup is damaged: {damage}; nothing was changed", fix="restore another one")
 
 
-def check_programs(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> None:
+def check_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> None:
     """Raise RefusedError if the backup has apps, jobs or secrets of another kind of Marathon than the cluster's."""
-    if not (trees.apps(data) or trees.jobs(data) or trees.secrets(data)):
+    if not (trees.list_app_versions(data) or trees.list_jobs(data) or trees.list_secrets(data)):
         return
     saved = MarathonKind.BUNDLED if trees.REGISTRY in data.marathon else MarathonKind.APACHE
-    present = runtime.marathon_kind(cluster, facts)
+    present = runtime.detect_marathon_kind(cluster, facts)
     if saved is not present:
         raise RefusedError(
             f"the backup is from a cluster with {saved.value}, and this one has {present.value}",
@@ -378,14 +389,14 @@ def check_programs(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> 
 
 
 @contextmanager
-def _writing(context: ClusterWriter, what: str) -> Iterator[znodes.ZooKeeper]:
+def _open_for_writing(context: ClusterWriter, what: str) -> Iterator[znodes.ZooKeeper]:
     """Announce that `what` is being written, and yield a ZooKeeper client. On failure, warn of the unfinished
     restore.
     """
     context.events.say(f"Writing {what}")
     context.record_change(what, context.cluster.with_role(Role.ZOOKEEPER)[0].name)
     try:
-        with znodes.connected(context.cluster) as zookeeper:
+        with znodes.open_zookeeper(context.cluster) as zookeeper:
             yield zookeeper
     except BaseException:
         context.events.warn(f"\n{UNFINISHED}")
@@ -397,7 +408,7 @@ def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
 
     Without this check, that would show only after the services had been stopped.
     """
-    if any(refusal.id == "zookeeper-login" for refusal in zookeeper_state.refusals(cluster, facts)):
+    if any(refusal.id == "zookeeper-login" for refusal in zookeeper_state.find_refusals(cluster, facts)):
         raise MesosctlError(
             "the masters or Marathon log in to ZooKeeper with different credentials from this machine's; nothing "
             "was changed",
@@ -418,18 +429,18 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
 
     losses = []
     if plan.lost.apps and not plan.resumed:
-        text = f"{lost}: {some(plan.lost.apps, 'in all')}"
+        text = f"{lost}: {list_some(plan.lost.apps, 'in all')}"
         losses.append(Problem(LOST_APPS, (), text, fix, apps=tuple(plan.lost.apps), may_be_accepted=True))
     if plan.lost.settings and not plan.resumed:
-        text = f"{lost}: {some(plan.lost.settings, 'in all')}"
+        text = f"{lost}: {list_some(plan.lost.settings, 'in all')}"
         losses.append(Problem(LOST_SETTINGS, (), text, fix, may_be_accepted=True))
     if apps := sorted({instance.app for instance in plan.unsaved}):
-        text = f"the backup of {made} is partial, and these would start with empty volumes: {some(apps, 'in all')}"
+        text = f"the backup of {made} is partial, and these would start with empty volumes: {list_some(apps, 'in all')}"
         advice = "restore a complete backup, such as the FILE.kept-DATE-TIME that this one has replaced"
         losses.append(Problem(EMPTY_VOLUMES, (), text, advice, apps=tuple(apps), may_be_accepted=True))
     if plan.arrival and not plan.only_fills:
-        losses += plan.arrival.refusals()
-    losses += plan.losses.refusals(f"the backup of {made} does not know of newer volumes")
+        losses += plan.arrival.find_refusals()
+    losses += plan.losses.find_refusals(f"the backup of {made} does not know of newer volumes")
 
     if refused := [loss for loss in losses if not accepted.covers(loss)]:
         raise RestoreRefusal(plan, refused, result)

@@ -13,7 +13,7 @@ from mesosctl.clients.volumes import Task, Volume
 from mesosctl.errors import RefusedError
 from mesosctl.inspection import disasters
 from mesosctl.operations.backup import recovery_steps, znodes
-from mesosctl.operations.backup.recovery_steps import DECISIVE, run_steps, start_zookeeper, stop_clients
+from mesosctl.operations.backup.recovery_steps import DECISIVE, make_client_stop_steps, run_steps, start_zookeeper
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import services
@@ -50,8 +50,11 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
     def plan(self, context: ClusterReader) -> FreshStart:
         """Find the tasks and volumes of former Marathons. Raises RefusedError if ZooKeeper has lost no data."""
         cluster = context.cluster
-        is_lost, servers = disasters.lost_data(cluster, context.facts), disasters.serving(cluster, context.facts)
-        current, abandoned = disasters.stored_frameworks(cluster, servers) if servers else ("", set())
+        is_lost, servers = (
+            disasters.detect_lost_data(cluster, context.facts),
+            disasters.list_serving_hosts(cluster, context.facts),
+        )
+        current, abandoned = disasters.read_framework_ids(cluster, servers) if servers else ("", set())
         if not is_lost and not abandoned:
             refuse(disasters.diagnose(cluster, context.facts, context.unreachable))
             raise RefusedError(
@@ -59,7 +62,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
                 fix="mesosctl start-cluster starts what is stopped, and mesosctl doctor says what else is wrong",
             )
 
-        workloads = orphaned_workloads.ask(context)
+        workloads = orphaned_workloads.gather_workloads(context)
 
         def is_former(framework_id: str) -> bool:
             return framework_id in abandoned or (bool(is_lost) and (not current or framework_id not in ("", current)))
@@ -70,7 +73,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
         return FreshStart(
             pending=bool(is_lost) or ends,
             question=f"Give up the previous apps of {cluster.name}{also}?",
-            changes=[recovery_steps.start(context)] if is_lost else [],
+            changes=[recovery_steps.plan_start(context)] if is_lost else [],
             restarts=bool(is_lost),
             tasks=tasks,
             volumes=[volume for volume in workloads.volumes if is_former(volume.framework_id)],
@@ -79,13 +82,13 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
 
     def apply(self, plan: FreshStart, context: ClusterWriter) -> Outcome:
         if plan.restarts:
-            run_steps(context, stop_clients(), AGAIN)
+            run_steps(context, make_client_stop_steps(), AGAIN)
             context = start_zookeeper(context, AGAIN)
-            run_steps(context, services.start_steps(), AGAIN)
+            run_steps(context, services.make_start_steps(), AGAIN)
             # This comes last. Once the node exists the data no longer counts as lost, and an interrupted run could not
             # resume.
             context.record_change("the previous Marathon is abandoned")
-            with znodes.connected(context.cluster) as zookeeper:
+            with znodes.open_zookeeper(context.cluster) as zookeeper:
                 node = context.cluster.marathon.zk_path + disasters.ABANDONED_NODE
                 zookeeper.put(node, " ".join(plan.abandoned).encode())
         if self.end_tasks:

@@ -70,15 +70,15 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         require_intact_data(context)
 
         if self.preflight:
-            from mesosctl.operations.setup.preflight import new_hosts_are_fit  # slow to import
+            from mesosctl.operations.setup.preflight import check_new_hosts  # slow to import
 
-            new_hosts_are_fit(context)
+            check_new_hosts(context)
 
         _refuse_configuration_ahead_of_upgrade(context)
         _refuse_edition_ahead_of_upgrade(context)
 
         if any("proxy" in step.stage.components for step in plan.steps):
-            proxy.review(context, overrides=context.shows_preview)
+            proxy.print_proxy_warnings(context, overrides=context.shows_preview)
 
     def preview(self, plan: BootstrapPlan, context: ClusterReader) -> BootstrapPlan:
         """Print the warnings, and return the plan with its dry run and with any upgrade that the dry run reveals.
@@ -94,8 +94,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
 
         tried = add_dry_run(plan)
         assert tried.report
-        if tried.pending and (new_version := implicit.planned(context, tried.report, use_canary=self.use_canary)):
-            refuse(edition.with_upgrade(context.cluster, context.facts), context.accepted)
+        if tried.pending and (new_version := implicit.plan_upgrade(context, tried.report, use_canary=self.use_canary)):
+            refuse(edition.check_before_upgrade(context.cluster, context.facts), context.accepted)
             return replace(tried, upgrade=new_version)
 
         # A dry run that nobody asked for is not shown, and does not replace the real run.
@@ -105,7 +105,9 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         """Apply the plan's steps. The outcome's report has each host's results, also after a failure or Ctrl-C."""
         # A new agent can register only once the masters know its credentials, even if --limit leaves them out.
         if masters := _find_masters_lacking_logins(context):
-            report = context.on(*masters).apply_steps([agent_logins.step(context.cluster)], release_locks=True)
+            report = context.on(*masters).apply_steps(
+                [agent_logins.make_logins_step(context.cluster)], release_locks=True
+            )
             raise_if_failed(report, "then run this again")
 
         if plan.upgrade or _has_unfinished_upgrade(context):
@@ -116,7 +118,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             proxy.explain_failures(context, report)
             outcome = canary.Upgraded(report=report)
 
-        proxy.name_outdated_apps(context)
+        proxy.warn_of_outdated_apps(context)
         return outcome
 
 
@@ -147,7 +149,7 @@ def _installs_software(context: ClusterReader) -> bool:
 def _find_masters_lacking_logins(context: ClusterReader) -> list[Host]:
     """Return the masters outside `--limit` that need the credentials of the agents that this run configures."""
     configures = context.limit.stages is None or hooks.CONFIGURE in context.limit.stages
-    return agent_logins.masters_to_tell(context) if configures else []
+    return agent_logins.find_masters_to_update(context) if configures else []
 
 
 # Refusals
@@ -160,7 +162,7 @@ def _refuse_configuration_ahead_of_upgrade(context: ClusterReader) -> None:
     """
     only_configures = hooks.CONFIGURE in (context.limit.stages or ()) and not _installs_software(context)
     if only_configures and implicit.is_possible(context):
-        refuse(agent_changes.refusals_before_upgrade(context), context.accepted)
+        refuse(agent_changes.find_refusals_before_upgrade(context), context.accepted)
 
 
 def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
@@ -169,7 +171,7 @@ def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
     Such a run would record the edition, and leave the upgrade of the other hosts for later.
     """
     is_limited = not context.is_whole or context.limit.stages is not None
-    refusals = edition.with_upgrade(context.cluster, context.facts)
+    refusals = edition.check_before_upgrade(context.cluster, context.facts)
     if not (refusals and is_limited):
         return
 
@@ -192,13 +194,13 @@ def describe_exposure(context: ClusterReader) -> str:
 
     is_taken_over = any(problem.id == "mesos-foreign" for problem in context.accepted.problems)
     is_new = not is_taken_over and not any(host_facts.enabled for host_facts in facts.values())
-    return open_cluster.warning(context.cluster, is_new=is_new)
+    return open_cluster.build_warning(context.cluster, is_new=is_new)
 
 
 def _find_loss_to_announce(context: ClusterReader) -> Problem | None:
     """Return a loss of ZooKeeper's data, unless it is one that `check` refuses until the operator accepts it."""
-    loss = disasters.lost_with_servers(context.cluster, context.facts)
-    return loss if loss and not disasters.lost_data(context.cluster, context.facts) else None
+    loss = disasters.detect_reinstalled_servers(context.cluster, context.facts)
+    return loss if loss and not disasters.detect_lost_data(context.cluster, context.facts) else None
 
 
 def _announce_side_effects(plan: BootstrapPlan, context: ClusterReader) -> None:
@@ -217,7 +219,10 @@ def _announce_side_effects(plan: BootstrapPlan, context: ClusterReader) -> None:
     if key_files.is_borrowed(cluster):
         events.warn("note: this machine's SSH key came with an import. To get its own: mesosctl keys push")
 
-    for problem in (*authority.postponed(cluster, context.facts), *state_folder.twins(cluster)):
+    for problem in (
+        *authority.warn_of_postponed_work(cluster, context.facts),
+        *state_folder.find_clusters_sharing_secrets(cluster),
+    ):
         events.warn(f"warning: {problem}; {problem.fix}")
 
 

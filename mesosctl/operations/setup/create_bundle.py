@@ -18,7 +18,7 @@ from typing import Any
 from mesosctl.definitions.files import read
 from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.contents import OfflineBundle, TargetSystem
-from mesosctl.distribution.offline.create import BundleMaker, make
+from mesosctl.distribution.offline.create import BundleMaker, make_bundle
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster
 from mesosctl.operations.base import Outcome, Plan
@@ -71,15 +71,15 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
     def plan(self) -> BundlePlan:
         """Check the request, and work out what has to be downloaded."""
         systems = list({system.name: system for system in self.systems}.values())
-        requirements.refuse(self.cluster, systems)
+        requirements.check_bundle_possible(self.cluster, systems)
         if not self.file.absolute().parent.is_dir():
             fix = "create it, or choose another file"
             raise RefusedError("the folder does not exist", where=str(self.file.parent), fix=fix)
 
         maker = BundleMaker(
             cluster=self.cluster,
-            systems=[requirements.complete(self.cluster, system, self.packages) for system in systems],
-            images=[*self.images, *_images_of(self.apps)],
+            systems=[requirements.add_required_packages(self.cluster, system, self.packages) for system in systems],
+            images=[*self.images, *_read_images(self.apps)],
             folder=self._parts,
             repo_files=self.repo_files,
         )
@@ -87,13 +87,13 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
         return BundlePlan(question=f"Fetch this and write {self.file}?", file=self.file, maker=maker)
 
     def apply(self, plan: BundlePlan) -> BundleCreated:
-        bundle = make(plan.maker, self.file, self.tell)
+        bundle = make_bundle(plan.maker, self.file, self.tell)
         shutil.rmtree(self._parts)
         with self.file.open("rb") as content:
             return BundleCreated(bundle=bundle, sha256=hashlib.file_digest(content, "sha256").hexdigest())
 
 
-def systems_of_hosts(context: ClusterReader) -> list[TargetSystem]:
+def gather_host_systems(context: ClusterReader) -> list[TargetSystem]:
     """Ask the hosts for their operating systems. Raises MesosctlError if one does not answer."""
     with replace(context, action="bundle create").open_run() as run:
         run.gather()
@@ -104,10 +104,10 @@ def systems_of_hosts(context: ClusterReader) -> list[TargetSystem]:
                 where=host.host,
                 fix="specify the hosts' system instead, for example: --os debian:12",
             )
-    return [requirements.of_host(facts) for facts in run.facts.values()]
+    return [requirements.detect_system(facts) for facts in run.facts.values()]
 
 
-def _images_of(sources: Sequence[str]) -> Iterator[str]:
+def _read_images(sources: Sequence[str]) -> Iterator[str]:
     """Yield the Docker images that the apps, groups and pods in these files use."""
     for source in sources:
         for definition in read(source):

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from mesosctl.errors import RefusedError, UsageError
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster
 from mesosctl.operations.setup import rendered
 
@@ -44,10 +44,10 @@ def write_files(cluster: Cluster, family: str, directory: Path, *, force: bool, 
 
     Raises RefusedError if the folder is not empty and `force` is not set, and UsageError if it cannot be written.
     """
-    trees = rendered.all_files(cluster, assumed(family))
-    shared = _too_large_to_copy(trees)
+    trees = rendered.render_all_hosts(cluster, make_typical_facts(family))
+    shared = _find_too_large_to_copy(trees)
     if not dry_run or os.path.exists(directory):
-        _prepare(directory, force)
+        _prepare_folder(directory, force)
     if not dry_run:
         _write_trees(directory, trees, shared)
     return FileTrees(directory, trees, shared)
@@ -59,13 +59,13 @@ def _write_trees(
     """Write each host's folder and the shared one. A file that has moved between them is deleted from its old place."""
     for host, files in trees.items():
         own = [file for file in files if shared.get(file.path) != file]
-        _write(f"{directory}/{host}", own, gone=shared.keys() - {file.path for file in own})
+        _write_tree(f"{directory}/{host}", own, gone=shared.keys() - {file.path for file in own})
     if shared or (directory / SHARED).is_dir():
         paths = {file.path for files in trees.values() for file in files}
-        _write(f"{directory}/{SHARED}", shared.values(), gone=paths - shared.keys())
+        _write_tree(f"{directory}/{SHARED}", shared.values(), gone=paths - shared.keys())
 
 
-def _prepare(directory: Path, force: bool) -> None:
+def _prepare_folder(directory: Path, force: bool) -> None:
     """Create the folder. Raises UsageError if that fails, and RefusedError if it has contents and `force` is off."""
     try:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -76,7 +76,7 @@ def _prepare(directory: Path, force: bool) -> None:
         raise RefusedError(f"{directory} is not empty", fix="use another folder, or add --force")
 
 
-def _too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) -> dict[str, rendered.Rendered]:
+def _find_too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) -> dict[str, rendered.Rendered]:
     """Return the files whose copies for all hosts would have more than `COPIES` characters, by path.
 
     Such a file lists every host and is on every host, so its copies grow with the square of the number of hosts.
@@ -90,31 +90,31 @@ def _too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) -> dict
     return shared
 
 
-def _write(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = ()) -> None:
+def _write_tree(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = ()) -> None:
     """Write the files below `root`, and delete the paths in `gone`, which an earlier run may have left there.
 
     No file is left half written. Raises UsageError.
     """
     path = root
     try:
-        is_new_root = _make(root)
+        is_new_root = _make_folder(root)
         created_folders: set[str] = set()
         for file in files:
             path = f"{root}{file.path}"
-            for folder in _above(file.path):
+            for folder in _list_parent_folders(file.path):
                 if folder not in created_folders:
-                    _make(f"{root}{folder}")
+                    _make_folder(f"{root}{folder}")
                     created_folders.add(folder)
 
             # In an existing folder, write under a temporary name, so that a failure leaves the old file intact.
             if is_new_root:
-                _create(path, file)
+                _create_file(path, file)
             else:
                 folder, _, name = path.rpartition("/")
                 temporary = f"{folder}/.{name}.new"
                 with suppress(FileNotFoundError):
                     os.unlink(temporary)
-                _create(temporary, file)
+                _create_file(temporary, file)
                 os.replace(temporary, path)
 
         for obsolete in () if is_new_root else gone:
@@ -126,7 +126,7 @@ def _write(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = 
         raise UsageError(f"cannot write {path}: {error.strerror}", fix=fix) from error
 
 
-def _make(folder: str) -> bool:
+def _make_folder(folder: str) -> bool:
     """Create a folder. Returns whether it is new."""
     try:
         os.mkdir(folder)
@@ -136,13 +136,13 @@ def _make(folder: str) -> bool:
 
 
 @functools.cache
-def _above(path: str) -> tuple[str, ...]:
+def _list_parent_folders(path: str) -> tuple[str, ...]:
     """The parent folders of a path, the outermost first."""
     names = path.split("/")
     return tuple("/".join(names[:end]) for end in range(2, len(names)))
 
 
-def _create(path: str, file: rendered.Rendered) -> None:
+def _create_file(path: str, file: rendered.Rendered) -> None:
     """Create a file that has its final mode before it has any content. It is deleted if the write fails."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:

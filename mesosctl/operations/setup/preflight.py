@@ -11,15 +11,15 @@ from dataclasses import dataclass, replace
 
 from mesosctl.facts import Facts
 from mesosctl.facts.extras import Extra
-from mesosctl.inspection.check import CHECKS, SAFETY, check_of, proxy
-from mesosctl.inspection.check.all_checks import findings
+from mesosctl.inspection.check import CHECKS, SAFETY, get_check_id, proxy
+from mesosctl.inspection.check.all_checks import run_all_checks
 from mesosctl.inspection.deep_survey import gather_deeply
 from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.parts import package_removals
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.workflow import steps_for
-from mesosctl.problems import Problem, Severity, merged
+from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.support.text import plural
 from mesosctl.tasks.identity import servers
 
@@ -48,15 +48,15 @@ def check_hosts(context: ClusterReader) -> Preflight:
     source = context.source
     with context.open_run() as run:
         gather_deeply(run)
-        proxy.gather(run)
+        proxy.gather_proxy_facts(run)
         unchecked = run.facts_of([host for host in servers(context.cluster) if host.name not in run.report.hosts])
         if source:
             source.survey(run, steps_for(context.limit))
         else:
-            run.gather_extra(Extra.PACKAGES, package_removals.with_packages)
+            run.gather_extra(Extra.PACKAGES, package_removals.add_package_facts)
 
-    results = findings(run.cluster, run.facts, run.report.failures, unchecked)
-    return Preflight([source.finding(result) for result in results] if source else results, run.facts)
+    results = run_all_checks(run.cluster, run.facts, run.report.failures, unchecked)
+    return Preflight([source.adjust_preflight_result(result) for result in results] if source else results, run.facts)
 
 
 def have_passed(results: Sequence[Problem]) -> bool:
@@ -64,13 +64,13 @@ def have_passed(results: Sequence[Problem]) -> bool:
     return all(result.severity is not Severity.ERROR for result in results)
 
 
-def new_hosts_are_fit(context: ClusterReader) -> None:
+def check_new_hosts(context: ClusterReader) -> None:
     """Raise RefusedError if a host that has no services yet fails a check, unless the operator accepts its id.
 
     Warnings are printed. Hosts that are set up already are not judged, because `bootstrap` is also the cure for many of
     their errors, such as an expired certificate.
     """
-    new_hosts = _new_hosts(context)
+    new_hosts = _find_new_hosts(context)
     if not new_hosts:
         return
 
@@ -78,10 +78,10 @@ def new_hosts_are_fit(context: ClusterReader) -> None:
     relevant: list[Problem] = []
     for problem in check_hosts(context).results:
         concerns_only_new_hosts = all(name in new_hosts for name in problem.hosts)
-        if concerns_only_new_hosts and check_of(problem) not in LEFT_TO_THE_RUN:
+        if concerns_only_new_hosts and get_check_id(problem) not in LEFT_TO_THE_RUN:
             relevant.append(problem)
 
-    results = merged(relevant)
+    results = merge_problems(relevant)
     results.sort(key=lambda result: CHECKS.index(result.id))
     for warning in results:
         if warning.severity is Severity.WARNING and warning.id not in INSTALLED_BY_BOOTSTRAP:
@@ -107,12 +107,12 @@ def _try_proxy_login(context: ClusterReader) -> None:
     with context.on(reached[0]).open_run() as run:
         trials = proxy_trial.gather(run)
     for name, host_trials in trials.items():
-        if trial := proxy_trial.refused(host_trials):
+        if trial := proxy_trial.find_refused_login(host_trials):
             refusal = Problem(id="proxy-login", hosts=(name,), text=trial.message, fix=trial.fix, may_be_accepted=True)
             refuse([refusal], context.accepted)
 
 
-def _new_hosts(context: ClusterReader) -> list[str]:
+def _find_new_hosts(context: ClusterReader) -> list[str]:
     """Return the names of the selected hosts that have none of the cluster's services yet.
 
     A host that does not answer counts as new only if the whole cluster is new. A running cluster works without it.

@@ -27,9 +27,9 @@ from mesosctl.tasks.proxy import agent, services, tools
 
 STEPS = (
     Step(Stage("proxy", "Proxy settings", ("proxy",)), tools.resources),
-    Step(Stage("proxy-agents", "The agents", (), canary=True), services.agent),
-    Step(Stage("proxy-ingress", "The ingress", ()), services.ingress),
-    Step(Stage("proxy-alerts", "Alertmanager", (), canary=True), services.alertmanager),
+    Step(Stage("proxy-agents", "The agents", (), canary=True), services.agent_resources),
+    Step(Stage("proxy-ingress", "The ingress", ()), services.ingress_resources),
+    Step(Stage("proxy-alerts", "Alertmanager", (), canary=True), services.alertmanager_resources),
 )
 """The steps of both operations.
 
@@ -49,36 +49,36 @@ class SetProxy(StepsOperation):
     def __init__(self, url: str | None = None) -> None:
         """If `url` is given, it replaces the proxy's URL in the inventory. Raises UsageError if it is not valid."""
         super().__init__(action="proxy set", steps=STEPS, question="Write these proxy settings?")
-        self._url = _address(url) if url else None
+        self._url = _parse_proxy_url(url) if url else None
 
     def plan(self, context: ClusterReader) -> Plan:
-        text = self._inventory(context)
+        text = self._edit_inventory(context)
         if text is None:
             return super().plan(context)
         context.events.say(f"{context.cluster.path.name} will get the proxy {self._url}")
-        plan = super().plan(_selected(context, context.with_inventory(text)))
+        plan = super().plan(_select_same_hosts(context, context.with_inventory(text)))
         return replace(plan, changes_this_machine=True)
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
         edited = plan.changes[0].context
         proxy_gate.try_changed_settings(edited, command=self.action, always=True)
-        review(edited, overrides=True)
+        print_proxy_warnings(edited, overrides=True)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
-        text = self._inventory(context)
-        edited = context if text is None else _selected(context, context.write_inventory(text))
+        text = self._edit_inventory(context)
+        edited = context if text is None else _select_same_hosts(context, context.write_inventory(text))
         outcome = super().apply(plan, edited)
-        name_outdated_apps(edited)
+        warn_of_outdated_apps(edited)
         return outcome
 
-    def _inventory(self, context: ClusterReader) -> bytes | None:
+    def _edit_inventory(self, context: ClusterReader) -> bytes | None:
         """Return the text of the inventory with the new URL, or None if the inventory stays as it is."""
         path = context.cluster.path
         text = edit.with_proxy(path, self._url) if self._url else None
         return text if text and text != edit.read(path) else None
 
 
-def _address(url: str) -> ProxyUrl:
+def _parse_proxy_url(url: str) -> ProxyUrl:
     """Parse a URL from the command line. Raises UsageError if it is not a proxy's URL, or contains a login."""
     try:
         address = PROXY_ADDRESS.parse(url)
@@ -91,7 +91,7 @@ def _address(url: str) -> ProxyUrl:
     return address.url
 
 
-def _selected(context: ClusterReader, edited: Reader) -> Reader:
+def _select_same_hosts(context: ClusterReader, edited: Reader) -> Reader:
     """Return the `edited` context, limited to the hosts that `--limit` has selected in `context`."""
     return edited.on(*(edited.cluster.host(host.name) for host in context.limit.hosts))
 
@@ -100,12 +100,12 @@ class UnsetProxy(StepsOperation):
     """Applies the inventory as if it had no proxy."""
 
     def __init__(self) -> None:
-        steps = [_unsetting(step) for step in STEPS]
+        steps = [_make_unset_step(step) for step in STEPS]
         super().__init__(action="proxy unset", steps=steps, question="Restore the previous proxy settings?")
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         outcome = super().apply(plan, context)
-        name_outdated_apps(context)
+        warn_of_outdated_apps(context)
         if context.cluster.proxy.configured:
             context.events.warn(
                 f"warning: {context.cluster.path.name} still declares the proxy\n"
@@ -114,7 +114,7 @@ class UnsetProxy(StepsOperation):
         return outcome
 
 
-def _unsetting(step: Step) -> Step:
+def _make_unset_step(step: Step) -> Step:
     """Return a step that applies `step` as if the cluster had no proxy."""
     # The run keeps the declared cluster, so that diffs still mask its password.
     return Step(
@@ -127,7 +127,7 @@ def _without_proxy(cluster: Cluster) -> Cluster:
     return replace(cluster, proxy=Proxy(tools=cluster.proxy.tools, users=cluster.proxy.users))
 
 
-def review(context: ClusterReader, *, overrides: bool) -> None:
+def print_proxy_warnings(context: ClusterReader, *, overrides: bool) -> None:
     """Print the warnings about the proxy settings that concern this run.
 
     With `overrides`, the hosts are also searched for other settings that take precedence over ours.
@@ -137,13 +137,13 @@ def review(context: ClusterReader, *, overrides: bool) -> None:
     reached = proxy_gate.list_reached_hosts(context)
     # The proxy is new if no host has it yet.
     is_new = sum(map(len, proxy_gate.find_previous_proxies(context).values())) == len(reached)
-    for warning in _warnings(context, reached, is_new=is_new):
+    for warning in _list_warnings(context, reached, is_new=is_new):
         context.events.warn(f"warning: {warning}")
     if overrides:
         _warn_of_overrides(context)
 
 
-def _warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
+def _list_warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
     """Yield the likely mistakes in the proxy settings, and advice about what this run introduces.
 
     Later runs do not repeat the advice, but `mesosctl check` gives it at any time.
@@ -164,10 +164,10 @@ def _warn_of_overrides(context: ClusterReader) -> None:
     for hosts, override in proxy_gate.group_by_finding(by_host):
         # The run itself repairs Maven's settings.
         if override.tool != "maven":
-            proxy_gate.warn(context, hosts, override)
+            proxy_gate.warn_of_finding(context, hosts, override)
 
 
-def name_outdated_apps(context: ClusterWriter) -> None:
+def warn_of_outdated_apps(context: ClusterWriter) -> None:
     """If the operation has changed the proxy settings of running agents, list the apps that still use the old ones."""
     reports = context.change_log.reports
     if any(report.interrupted for report in reports):
@@ -193,9 +193,9 @@ def name_outdated_apps(context: ClusterWriter) -> None:
     with context.on(*agents).open_run() as run:
         running = proxy_processes.gather(run, with_tasks=True)
     with context.apis() as apis:
-        apps = proxy_processes.outdated_apps(running.values(), apis)
+        apps = proxy_processes.find_outdated_apps(running.values(), apis)
     if apps:
-        context.events.warn(f"warning: {proxy_processes.restart_advice(apps)}")
+        context.events.warn(f"warning: {proxy_processes.format_restart_advice(apps)}")
 
 
 def explain_failures(context: ClusterReader, report: Report) -> None:
@@ -214,6 +214,6 @@ def explain_failures(context: ClusterReader, report: Report) -> None:
 
     with context.on(context.cluster.host(next(iter(failures)))).open_run() as run:
         trials = [trial for host_trials in proxy_trial.gather(run).values() for trial in host_trials]
-    if trial := proxy_trial.refused(trials):
+    if trial := proxy_trial.find_refused_login(trials):
         for name, failure in failures.items():
             report.hosts[name].failure = replace(failure, message=f"{trial.message}\n{failure.message}", fix=trial.fix)

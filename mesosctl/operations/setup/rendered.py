@@ -26,36 +26,38 @@ class Rendered:
     mode: str
 
 
-def files(cluster: Cluster, host: Host, facts: Facts) -> list[Rendered]:
+def render_host(cluster: Cluster, host: Host, facts: Facts) -> list[Rendered]:
     """Return all files that the components write on a host, in the order of the stages."""
-    return [file for name in COMPONENT_NAMES for file in of_component(name, cluster, host, facts)]
+    return [file for name in COMPONENT_NAMES for file in render_component(name, cluster, host, facts)]
 
 
-def all_files(cluster: Cluster, facts: Facts) -> dict[str, list[Rendered]]:
+def render_all_hosts(cluster: Cluster, facts: Facts) -> dict[str, list[Rendered]]:
     """Return the files of each host, by host name.
 
     Files that depend only on a host's roles are rendered once for all hosts with the same roles.
     """
     cache: dict[tuple[str, frozenset[Role]], list[Rendered]] = {}
 
-    def of(name: str, host: Host) -> list[Rendered]:
+    def render_cached(name: str, host: Host) -> list[Rendered]:
         if name in OWN:
-            return of_component(name, cluster, host, facts)
+            return render_component(name, cluster, host, facts)
         key = (name, host.roles)
         if key not in cache:
-            cache[key] = of_component(name, cluster, host, facts)
+            cache[key] = render_component(name, cluster, host, facts)
         return cache[key]
 
-    return {host.name: [file for name in COMPONENT_NAMES for file in of(name, host)] for host in cluster.hosts}
+    return {
+        host.name: [file for name in COMPONENT_NAMES for file in render_cached(name, host)] for host in cluster.hosts
+    }
 
 
-def of_component(name: str, cluster: Cluster, host: Host, facts: Facts) -> list[Rendered]:
+def render_component(name: str, cluster: Cluster, host: Host, facts: Facts) -> list[Rendered]:
     """Return the files that one component writes on a host. Empty files are left out."""
     resources = module_of(name).resources(cluster, host, facts)
-    return [file for file in map(_rendered, resources) if file and file.content]
+    return [file for file in map(_render_resource, resources) if file and file.content]
 
 
-def _rendered(resource: Resource) -> Rendered | None:
+def _render_resource(resource: Resource) -> Rendered | None:
     if isinstance(resource, File):
         return Rendered(resource.path, resource.content, resource.mode)
     if isinstance(resource, Block):

@@ -28,12 +28,12 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Report
 from mesosctl.operations import refusals, workflow
-from mesosctl.operations.access.keys import locked_out
-from mesosctl.operations.agents.workloads_at_risk import at_stake
+from mesosctl.operations.access.keys import find_locked_out_hosts
+from mesosctl.operations.agents.workloads_at_risk import list_workloads_at_risk
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.problems import Problem
-from mesosctl.resources.program import STATE_DIR, entry_words
+from mesosctl.resources.program import STATE_DIR, format_entries
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
 from mesosctl.support.text import host_list
 from mesosctl.tasks import Stage, identity, selinux
@@ -44,7 +44,7 @@ from mesosctl.tasks.packages.tools import KEPT
 from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.ssh import accounts
 from mesosctl.tasks.status import majority
-from mesosctl.tasks.zookeeper.members import server_data
+from mesosctl.tasks.zookeeper.members import get_server_data
 
 TASKS = Stage("tasks", "Tasks of the agents", ())
 FORMER = Stage("former", "Services of removed roles", ())
@@ -73,23 +73,23 @@ class Reset(Operation[ResetPlan, Outcome]):
     works_without_vault = True
 
     def plan(self, context: ClusterReader) -> ResetPlan:
-        refuse(context.cluster, context.limit)
-        keep_access = locked_out(context)
+        refuse_quorum_loss(context.cluster, context.limit)
+        keep_access = find_locked_out_hosts(context)
 
         data_clause = ", and delete the data" if self.data else ""
         question = f"To undo all this{data_clause}, type the name of the cluster"
 
         keep_secrets = not self.data and _leaves_state_behind(context)
-        reset_steps = steps(context.limit, data=self.data, keep_access=keep_access, keep_secrets=keep_secrets)
+        reset_steps = build_steps(context.limit, data=self.data, keep_access=keep_access, keep_secrets=keep_secrets)
         plan = plan_steps(context, reset_steps, question, revert=True)
-        holdings = at_stake(context) if context.limit.stages is None else ()
+        holdings = list_workloads_at_risk(context) if context.limit.stages is None else ()
         return ResetPlan(
             **replace(plan, answer=context.cluster.name).fields(), keep_access=keep_access, holdings=holdings
         )
 
     def check(self, plan: ResetPlan, context: ClusterReader) -> None:
         if self.data:
-            refusals.refuse(_orphaned_tasks(context), context.accepted, command="reset --data")
+            refusals.refuse(_check_orphaned_tasks(context), context.accepted, command="reset --data")
 
     def preview(self, plan: ResetPlan, context: ClusterReader) -> ResetPlan:
         plan = super().preview(plan, context)
@@ -109,11 +109,11 @@ class Reset(Operation[ResetPlan, Outcome]):
         report = context.apply_steps(plan.steps[::-1], revert=True, diff=context.diff, release_locks=True)
         _note_kept_keys(report, plan.keep_access)
         if context.is_whole and context.limit.stages is None and not report.failed:
-            cache.forget(context.cluster)
+            cache.delete_record(context.cluster)
         return Outcome(report=report)
 
 
-def _orphaned_tasks(context: ClusterReader) -> list[Problem]:
+def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
     """Return a refusal if deleting the data would orphan tasks or volumes on agents that `--limit` leaves out.
 
     That happens if all ZooKeeper servers are selected, because their data describes the whole cluster, including those
@@ -152,7 +152,7 @@ def _leaves_state_behind(context: ClusterReader) -> bool:
 
     surveyed = [context.facts[host.name] for host in servers if host.name in context.facts]
     is_whole_ensemble = all(len(facts.zookeeper.peers) <= len(servers) for facts in surveyed)
-    return is_whole_ensemble and any(server_data(cluster, facts).commits for facts in surveyed)
+    return is_whole_ensemble and any(get_server_data(cluster, facts).commits for facts in surveyed)
 
 
 def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:
@@ -161,7 +161,7 @@ def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:
         report.hosts[name].notes.append(KEY_KEPT)
 
 
-def steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_secrets: bool = False) -> list[Step]:
+def build_steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_secrets: bool = False) -> list[Step]:
     """Return the steps of a reset in the order of a bootstrap. The caller reverts them from last to first.
 
     `data` adds the step that deletes data and logs. `keep_access` lists the hosts that keep the operator's key, because
@@ -173,24 +173,24 @@ def steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_secrets
     if data and limit.stages is not None:
         raise UsageError("--data cannot be combined with stages", fix="leave the stages out of --limit")
 
-    reverted = [_sparing(step, keep_access) for step in workflow.steps_for(limit)]
+    reverted = [_adjust_ssh_access(step, keep_access) for step in workflow.steps_for(limit)]
     if data:
-        reverted.insert([step.stage.name for step in reverted].index("zookeeper"), Step(DATA, _data))
+        reverted.insert([step.stage.name for step in reverted].index("zookeeper"), Step(DATA, _list_data_deletions))
 
     if limit.stages is None:
-        reverted.insert([step.stage.name for step in reverted].index("packages"), Step(EARLIER, _earlier))
+        reverted.insert([step.stage.name for step in reverted].index("packages"), Step(EARLIER, _list_leftovers))
         reverted = [
-            Step(NOTES, _notes),
-            Step(RELEASES, _releases),
+            Step(NOTES, _list_own_files),
+            Step(RELEASES, _list_last_undone),
             *reverted,
-            Step(FORMER, _former),
-            Step(TASKS, _tasks),
+            Step(FORMER, _list_former_services),
+            Step(TASKS, _list_first_undone),
         ]
 
-    return list(map(_sparing_secrets, reverted)) if keep_secrets else reverted
+    return list(map(_spare_secrets, reverted)) if keep_secrets else reverted
 
 
-def refuse(cluster: Cluster, limit: Limit) -> None:
+def refuse_quorum_loss(cluster: Cluster, limit: Limit) -> None:
     """Raise RefusedError if removing some ZooKeeper servers would leave the others without a quorum."""
     members = cluster.with_role(Role.ZOOKEEPER)
     staying = [host.name for host in members if host not in limit.hosts]
@@ -203,7 +203,7 @@ def refuse(cluster: Cluster, limit: Limit) -> None:
             )
 
 
-def _sparing(step: Step, keep_access: frozenset[str]) -> Step:
+def _adjust_ssh_access(step: Step, keep_access: frozenset[str]) -> Step:
     """Return a step with its SSH access adjusted for a reset.
 
     Hosts in `keep_access` keep the operator's key. On the others, the access that mesosctl has granted to accounts is
@@ -213,27 +213,31 @@ def _sparing(step: Step, keep_access: frozenset[str]) -> Step:
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         declared = step.resources(cluster, host, facts)
         if host.name in keep_access:
-            return [item for item in declared if not _way_in(item)]
+            return [item for item in declared if not _is_operator_key(item)]
         # The first resource is undone last. The block of keys for the account that we log in with has to be removed
         # together with the host's notes about it.
-        return [accounts.all_removed(cluster), *declared] if "ssh_keys" in step.stage.components else declared
+        return (
+            [accounts.build_cluster_key_removal(cluster), *declared]
+            if "ssh_keys" in step.stage.components
+            else declared
+        )
 
     return Step(step.stage, resources)
 
 
-def _sparing_secrets(step: Step) -> Step:
+def _spare_secrets(step: Step) -> Step:
     """Return a step that leaves the key of the apps' secrets and the host's copy of the passwords in place."""
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         spared = {item.id for item in secret_keys.resources(cluster, host, facts)}
         if facts.record.passwords:
-            spared |= {revision.removed_file(revision.PASSWORDS).id, _folder_of_notes().id}
+            spared |= {revision.removed_file(revision.PASSWORDS).id, _make_notes_cleanup().id}
         return [item for item in step.resources(cluster, host, facts) if item.id not in spared]
 
     return Step(step.stage, resources)
 
 
-def _way_in(resource: Resource) -> bool:
+def _is_operator_key(resource: Resource) -> bool:
     return isinstance(resource, Block) and resource.name == "operator"
 
 
@@ -246,12 +250,12 @@ class DataFolder(NamedTuple):
     """The entries of only those services that mesosctl has actually installed on the host."""
 
 
-def _data(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_data_deletions(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources whose reversal deletes the services' data and logs."""
-    return [_emptied(path, folder) for path, folder in _folders(cluster, host, facts).items()]
+    return [_make_folder_cleanup(path, folder) for path, folder in _find_data_folders(cluster, host, facts).items()]
 
 
-def _folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, DataFolder]:
+def _find_data_folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, DataFolder]:
     """Return the data and log folders of all components by path, from the inventory and the host's configuration."""
     folders: dict[str, DataFolder] = {}
 
@@ -270,13 +274,13 @@ def _folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, DataFolder
     return folders
 
 
-def _emptied(path: str, folder: DataFolder) -> Command:
+def _make_folder_cleanup(path: str, folder: DataFolder) -> Command:
     """Return a resource whose reversal deletes what our services wrote into a folder, but not the folder itself.
 
     The folder is removed with its component. If the host's notes do not list it as ours, only the entries of installed
     services are certain to be ours, and the others stay.
     """
-    quoted, entries, in_use = (shlex.quote(text) for text in (path, *map(entry_words, folder)))
+    quoted, entries, in_use = (shlex.quote(text) for text in (path, *map(format_entries, folder)))
     select = f"if is_ours {quoted}; then entries={entries}; else entries={in_use}; fi\n"
     return Command(
         name=f"the cluster's files in {path}",
@@ -286,26 +290,26 @@ def _emptied(path: str, folder: DataFolder) -> Command:
     )
 
 
-def _tasks(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_first_undone(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that are undone first, while all services still run. They stop the agent's tasks."""
-    return [item for component in _installed(facts) for item in component.before_reset(facts)]
+    return [item for component in _find_installed_components(facts) for item in component.before_reset(facts)]
 
 
-def _installed(facts: Facts) -> list[Component]:
+def _find_installed_components(facts: Facts) -> list[Component]:
     """Return the components that mesosctl has installed on a host, whatever its roles are now."""
     return [component for component in COMPONENTS if component.service in facts.mesos.installed]
 
 
-def _former(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_former_services(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the services of roles that the host no longer has.
 
     They are stopped before the services of its present roles, which they may depend on.
     """
-    gone = (component for component in _installed(facts) if not host.has(component.role))
+    gone = (component for component in _find_installed_components(facts) if not host.has(component.role))
     return [ServiceRemoved(name=component.service, manager=facts.init) for component in gone]
 
 
-def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the packages, releases, folders and files that earlier roles and settings may have left on a host.
 
     Whatever the ordinary stages `packages` and `configure` undo is left out.
@@ -313,7 +317,7 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     present = [
         item
         for name in ("packages", "configure")
-        for item in tasks.resources_of(tasks.stage(name), cluster, host, facts)
+        for item in tasks.resources_of(tasks.get_stage(name), cluster, host, facts)
     ]
 
     declared_packages = {name for item in present if isinstance(item, Packages) for name in item.names}
@@ -323,7 +327,8 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     resources.append(ServiceRemoved(name="docker", manager=facts.init))
     resources += selinux.leftovers(cluster, host, facts)
     resources += [
-        Directory(path=path, entries=folder.entries) for path, folder in _folders(cluster, host, facts).items()
+        Directory(path=path, entries=folder.entries)
+        for path, folder in _find_data_folders(cluster, host, facts).items()
     ]
     for component in COMPONENTS:
         resources += component.leftovers(cluster, host, facts)
@@ -332,17 +337,17 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return list({item.id: item for item in resources if item.id not in undone_elsewhere}.values())
 
 
-def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_last_undone(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that are undone after all components, once nothing needs them."""
     return [item for component in COMPONENTS for item in component.after_reset()]
 
 
-def _notes(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_own_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return mesosctl's own files on a host: its folder of notes, the host's identity and the cluster's record."""
-    return [_folder_of_notes(), identity.removed(), *map(revision.removed_file, revision.NAMES)]
+    return [_make_notes_cleanup(), identity.make_reset_resource(), *map(revision.removed_file, revision.NAMES)]
 
 
-def _folder_of_notes() -> Resource:
+def _make_notes_cleanup() -> Resource:
     """Return a resource whose reversal deletes the folder of notes, provided that everything in them is undone.
 
     Users are never removed, so notes about them do not count.

@@ -19,6 +19,6 @@ def set_selinux(mode: SelinuxMode) -> StepsOperation:
     return StepsOperation(action="selinux set", steps=[step], question=f"Set SELinux to {mode}?")
 
 
-def declaring(cluster: Cluster, mode: SelinuxMode) -> Cluster:
+def with_selinux_mode(cluster: Cluster, mode: SelinuxMode) -> Cluster:
     """Return the cluster as if its inventory set this mode."""
     return replace(cluster, selinux=mode, origins=replace(cluster.origins, omits_selinux=False))

@@ -11,7 +11,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.base import Operation, Outcome, Plan, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
-from mesosctl.operations.parts.services import not_installed, outline, start_steps
+from mesosctl.operations.parts.services import find_not_installed, make_start_steps, outline_resources
 from mesosctl.operations.preconditions import require_no_disaster
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.safety_checks import authority
@@ -29,8 +29,8 @@ class StartCluster(Operation[Plan, Outcome]):
         """Plan the steps that start the services, on all hosts but those with outdated secrets."""
         # These hosts have secrets from before a rotation, as after a return to a snapshot. Their services would never
         # become ready.
-        outdated_hosts = authority.behind(context.cluster, context.facts)
-        return plan_steps(context, [_without(step, outdated_hosts) for step in start_steps()], "")
+        outdated_hosts = authority.find_hosts_behind(context.cluster, context.facts)
+        return plan_steps(context, [_skip_hosts(step, outdated_hosts) for step in make_start_steps()], "")
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
         if context.is_whole:
@@ -41,7 +41,7 @@ class StartCluster(Operation[Plan, Outcome]):
         services.
         """
         report = context.apply_steps(plan.steps, release_locks=True)
-        outdated_hosts = authority.behind(context.cluster, context.facts)
+        outdated_hosts = authority.find_hosts_behind(context.cluster, context.facts)
 
         for host in context.limit.hosts:
             if report.interrupted or report.hosts[host.name].failure:
@@ -55,8 +55,10 @@ class StartCluster(Operation[Plan, Outcome]):
                 continue
 
             facts = context.facts[host.name]
-            declared = [item for step in plan.steps for item in outline(step.stage, context.cluster, host, facts)]
-            if names := not_installed(declared, facts):
+            declared = [
+                item for step in plan.steps for item in outline_resources(step.stage, context.cluster, host, facts)
+            ]
+            if names := find_not_installed(declared, facts):
                 report.hosts[host.name].failure = HostFailure(
                     cause="not-installed",
                     message=f"{', '.join(names)} {'was' if len(names) == 1 else 'were'} not started",
@@ -65,7 +67,7 @@ class StartCluster(Operation[Plan, Outcome]):
         return Outcome(report=report)
 
 
-def _without(step: Step, names: Collection[str]) -> Step:
+def _skip_hosts(step: Step, names: Collection[str]) -> Step:
     """Return a step that does nothing on the hosts with these names."""
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:

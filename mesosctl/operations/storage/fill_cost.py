@@ -90,21 +90,21 @@ def estimate(fills: Iterable[Fill], holdings: Sequence[Holdings]) -> FillCost:
 
     endangered = []
     for disk, entries in trash.items():
-        certain_losses = list(_giving_way(entries, certain[disk]))
-        possible_losses = _giving_way(entries, incoming[disk])
+        certain_losses = list(_predict_deletions(entries, certain[disk]))
+        possible_losses = _predict_deletions(entries, incoming[disk])
         endangered += [
             EndangeredEntry(entry, depends_on_placement=entry not in certain_losses) for entry in possible_losses
         ]
     return FillCost(endangered=endangered, replaced=replaced, incoming=incoming)
 
 
-def possible_hosts(cluster: Cluster, definition: Spec) -> list[str]:
+def list_possible_hosts(cluster: Cluster, definition: Spec) -> list[str]:
     """Return the agents on which an app's or pod's `hostname` constraints allow a new volume."""
     names = {agent_hostname(cluster, host): host.name for host in cluster.with_role(Role.AGENT)}
     return [names[hostname] for hostname in allowed_hostnames(definition, names)]
 
 
-def _giving_way(entries: Sequence[StoredVolume], incoming_bytes: int) -> Iterator[StoredVolume]:
+def _predict_deletions(entries: Sequence[StoredVolume], incoming_bytes: int) -> Iterator[StoredVolume]:
     """Yield the trash entries of one disk that the agent would delete to take this many bytes, in its order."""
     if entries[0].trash_room is None or not incoming_bytes:
         return

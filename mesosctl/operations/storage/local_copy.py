@@ -20,11 +20,11 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 from mesosctl.clients.trash import StoredVolume
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.disks import agent_headroom
+from mesosctl.inspection.disks import get_agent_headroom
 from mesosctl.operations.context import ClusterReader
-from mesosctl.operations.storage.volume_data import PACK, PRELUDE, connected
+from mesosctl.operations.storage.volume_data import PACK, PRELUDE, connect_to_host
 from mesosctl.operations.storage.volume_swap import ON_WHOLE_DISK, is_whole_disk
 from mesosctl.shared.disk_space import COPY_PREFIX, DEFAULT_HEADROOM, MARGIN
 from mesosctl.support.text import printable
@@ -71,12 +71,12 @@ class LocalCopy:
 
     @classmethod
     @contextmanager
-    def of(cls, context: ClusterReader, volume: StoredVolume) -> Iterator[LocalCopy]:
+    def start_script(cls, context: ClusterReader, volume: StoredVolume) -> Iterator[LocalCopy]:
         """Start the script on the volume's host, and yield its controller. The copy is deleted when the block ends."""
-        headroom = agent_headroom(context.cluster, context.cluster.host(volume.host))
+        headroom = get_agent_headroom(context.cluster, context.cluster.host(volume.host))
         ended = threading.Event()
-        with connected(context, volume.host) as connection:
-            copy = cls(volume, connection.pipe(program(volume, headroom)))
+        with connect_to_host(context, volume.host) as connection:
+            copy = cls(volume, connection.pipe(build_script(volume, headroom)))
             threading.Thread(target=copy._repeat_order, args=(ended,), daemon=True).start()
             try:
                 yield copy
@@ -85,22 +85,22 @@ class LocalCopy:
 
     def measure(self) -> Demand:
         """Return how much space the copy needs, and how much there is. The task may still be running."""
-        device, needed, room = map(int, self._answer().split()[1:])
+        device, needed, room = map(int, self._read_answer().split()[1:])
         return Demand(device, needed, max(room, 0))
 
     def make(self) -> None:
         """Make the copy, and wait until it is complete. Nothing may write to the volume meanwhile."""
-        self._give(COPY)
-        self._answer()
+        self._send_order(COPY)
+        self._read_answer()
 
     def read(self) -> Generator[bytes, None, None]:
         """Yield the copy as a tar stream, like `read_volume`. Raises NoCopy at the end if the stream is incomplete."""
-        self._give(SEND)
+        self._send_order(SEND)
         yield from self._pipe.rest()
         if self._pipe.finish() != 0:
-            raise self._failure()
+            raise self._make_failure()
 
-    def _give(self, order: bytes) -> None:
+    def _send_order(self, order: bytes) -> None:
         with self._ordering:
             self._order = order
             self._pipe.write(order)
@@ -112,22 +112,22 @@ class LocalCopy:
                 with self._ordering:
                     self._pipe.write(self._order)
 
-    def _answer(self) -> bytes:
+    def _read_answer(self) -> bytes:
         line = b""
         while not line.endswith(b"\n"):
             if not (more := self._pipe.read()):
-                raise self._failure()
+                raise self._make_failure()
             line += more
         return line
 
-    def _failure(self) -> NoCopy:
+    def _make_failure(self) -> NoCopy:
         """Wait for the script to exit, and return the error that says why it did."""
         status = self._pipe.finish()
         complaint = next(iter(self._pipe.errors.splitlines()), f"its script ended with status {status}")
         return NoCopy(REASONS.get(status) or printable(complaint), where=self._volume.host)
 
 
-def program(volume: StoredVolume, headroom: float) -> str:
+def build_script(volume: StoredVolume, headroom: float) -> str:
     """Return the shell script that keeps the copy of a volume.
 
     `headroom` is the fraction of each disk that the agent keeps free, according to the inventory. The value that the
@@ -154,5 +154,7 @@ def program(volume: StoredVolume, headroom: float) -> str:
         "silence": SILENCE,
     }
     pack = "pack() {\n" + PACK.format(path='"$1"') + "}\n"
-    text = pack + script("operations/storage/local_copy.bash", {name: str(value) for name, value in variables.items()})
+    text = pack + render_script(
+        "operations/storage/local_copy.bash", {name: str(value) for name, value in variables.items()}
+    )
     return f"{PRELUDE}exec bash --norc -c {shlex.quote(text)}"

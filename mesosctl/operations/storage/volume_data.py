@@ -24,7 +24,13 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.context import ClusterReader, ClusterWriter
-from mesosctl.operations.storage.volume_swap import ON_WHOLE_DISK, SET_ASIDE, Swap, host_accounts, place_of_previous
+from mesosctl.operations.storage.volume_swap import (
+    ON_WHOLE_DISK,
+    SET_ASIDE,
+    Swap,
+    list_host_accounts,
+    place_of_previous,
+)
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import printable
 from mesosctl.transport import Completed, Connection
@@ -84,7 +90,7 @@ to be called with the number of bytes so far.
 """
 
 
-def unmetered(title: str, expected: int | None) -> AbstractContextManager[Callable[[int], None]]:
+def show_no_progress(title: str, expected: int | None) -> AbstractContextManager[Callable[[int], None]]:
     """A `Meter` that shows nothing."""
     return nullcontext(lambda size: None)
 
@@ -113,7 +119,7 @@ def await_volume(context: ClusterReader, persistence_id: str, host: str = "") ->
     raise MesosctlError(f"the volume {persistence_id} {state}", where=host, fix="mesosctl doctor says why")
 
 
-def counted(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> Iterator[bytes]:
+def count_bytes(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> Iterator[bytes]:
     """Yield the chunks unchanged, and call `on_progress` with the number of bytes so far for each."""
     total = 0
     for chunk in chunks:
@@ -128,15 +134,17 @@ def read_volume(context: ClusterReader, volume: Volume, *, is_live: bool = False
     Raises MesosctlError at the end if the stream is incomplete. It also does if files changed while they were read,
     unless `is_live` says that the volume is in use.
     """
-    with connected(context, volume.host) as connection:
+    with connect_to_host(context, volume.host) as connection:
         result = yield from connection.download(PRELUDE + PACK.format(path=shlex.quote(volume.path)))
     if result.exit_status == FILES_CHANGED and not is_live:
-        raise _failure(volume, "changed while it was read", result, "stop whatever else writes to it, and try again")
+        raise _make_script_error(
+            volume, "changed while it was read", result, "stop whatever else writes to it, and try again"
+        )
     if result.exit_status not in (0, FILES_CHANGED):
-        raise _failure(volume, "cannot be read", result, "correct that, and try again")
+        raise _make_script_error(volume, "cannot be read", result, "correct that, and try again")
 
 
-def previous_place(cluster: Cluster, volume: Volume) -> str:
+def locate_previous_contents(cluster: Cluster, volume: Volume) -> str:
     """Return the path where filling a volume leaves its old contents, or "" if they go to the agent's trash."""
     return "" if cluster.can(Capability.TRASH) else place_of_previous(volume)
 
@@ -150,8 +158,8 @@ def fill_volume(
     error, so the iterator can verify its data and raise at the end. Device files and privileged programs are kept only
     if the stream `is_trusted`. `size` is the disk space that the data needs, or 0 if that is unknown.
     """
-    receive = _through_trash if context.cluster.can(Capability.TRASH) else _through_swap
-    with receive(context, volume) as inbox, connected(context, volume.host) as connection:
+    receive = _receive_through_agent if context.cluster.can(Capability.TRASH) else _receive_through_scripts
+    with receive(context, volume) as inbox, connect_to_host(context, volume.host) as connection:
         unpack = UNPACK.format(path=shlex.quote(inbox), size=size, capabilities=CAPABILITIES if is_trusted else "")
         result = connection.upload("".join((PRELUDE, unpack, "" if is_trusted else DISARM, FLUSH)), chunks)
 
@@ -162,7 +170,7 @@ def fill_volume(
                 fix="the volume is unchanged. Free some space; mesosctl volume list shows the volumes there",
             )
         if result.exit_status != 0:
-            raise _failure(volume, "cannot be filled", result, "the volume is unchanged")
+            raise _make_script_error(volume, "cannot be filled", result, "the volume is unchanged")
 
     context.record_change(f"{volume.id} filled", volume.host)
     return Filled() if is_trusted else Filled(disarmed=int(result.errors.rpartition(DISARMED)[2].split()[0]))
@@ -177,25 +185,25 @@ def copy_volume(
     """
     copied = 0
 
-    def note(total: int) -> None:
+    def record_progress(total: int) -> None:
         nonlocal copied
         copied = total
         on_progress(total)
 
     with closing(read_volume(context, source)) as chunks:
-        fill_volume(context, target, counted(chunks, note), is_trusted=True)
+        fill_volume(context, target, count_bytes(chunks, record_progress), is_trusted=True)
     return copied
 
 
 @contextmanager
-def connected(context: ClusterReader, host: str) -> Iterator[Connection]:
+def connect_to_host(context: ClusterReader, host: str) -> Iterator[Connection]:
     """Open a new SSH connection to the host with this name, for the duration of the block."""
     with closing(context.connect(context.cluster)) as transport:
         yield transport.connect(context.cluster.host(host))
 
 
 @contextmanager
-def _through_trash(context: ClusterReader, volume: Volume) -> Iterator[str]:
+def _receive_through_agent(context: ClusterReader, volume: Volume) -> Iterator[str]:
     """Yield the path of a directory for new data, which the agent provides.
 
     If the block succeeds, the agent makes its contents those of the volume, and moves the old ones to its trash.
@@ -221,15 +229,15 @@ def _through_trash(context: ClusterReader, volume: Volume) -> Iterator[str]:
 
 
 @contextmanager
-def _through_swap(context: ClusterReader, volume: Volume) -> Iterator[str]:
+def _receive_through_scripts(context: ClusterReader, volume: Volume) -> Iterator[str]:
     """Like `_receive_through_agent`, for an agent without a trash: scripts create the directory and swap it in."""
-    swap, accounts = Swap.of(volume), _accounts(context, volume)
+    swap, accounts = Swap.for_volume(volume), _find_app_accounts(context, volume)
 
     def run(script: str, fix: str = "the volume is unchanged") -> Completed:
-        with connected(context, volume.host) as connection:
+        with connect_to_host(context, volume.host) as connection:
             result = connection.upload(PRELUDE + script, ())
         if result.exit_status != 0:
-            raise _failure(volume, "cannot be filled", result, fix)
+            raise _make_script_error(volume, "cannot be filled", result, fix)
         return result
 
     try:
@@ -250,7 +258,7 @@ def _through_swap(context: ClusterReader, volume: Volume) -> Iterator[str]:
         context.events.say(printable(f"The previous contents are in {swap.previous} on {volume.host}"))
 
 
-def _accounts(context: ClusterReader, volume: Volume) -> list[str]:
+def _find_app_accounts(context: ClusterReader, volume: Volume) -> list[str]:
     """Return the host's accounts that the volume's app runs as, and that must therefore be able to write to it."""
     if not volume.app:
         return []
@@ -259,10 +267,10 @@ def _accounts(context: ClusterReader, volume: Volume) -> list[str]:
         definition = next((item for item in apis.marathon.definitions() if item["id"] == volume.app), None)
     flags = context.cluster.marathon.flags
     default = flags.get("task_user") or context.cluster.hardening.task_user or flags.get("mesos_user")
-    return host_accounts(definition, default) if definition else []
+    return list_host_accounts(definition, default) if definition else []
 
 
-def _failure(volume: Volume, what: str, result: Completed, fix: str) -> MesosctlError:
+def _make_script_error(volume: Volume, what: str, result: Completed, fix: str) -> MesosctlError:
     """Return the error for a script that failed on a volume, with the last lines of its standard error."""
     if result.exit_status == NO_TAR:
         return MesosctlError("GNU tar is not installed", where=volume.host, fix="mesosctl bootstrap installs it")

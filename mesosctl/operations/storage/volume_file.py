@@ -64,7 +64,7 @@ class TarTarget:
         if not path.is_file():
             return False
 
-        with _reading(self.name), path.open("rb") as present:
+        with _refuse_on_read_error(self.name), path.open("rb") as present:
             start = present.read(BLOCK)
         if start and start[USTAR] != b"ustar":
             raise RefusedError("exists and is not a tar file", where=self.name, fix="choose another file")
@@ -77,7 +77,7 @@ class TarTarget:
         return not self.stream and (path.is_file() or not path.exists())
 
     @contextmanager
-    def opened(self) -> Iterator[BinaryIO]:
+    def open_for_writing(self) -> Iterator[BinaryIO]:
         """Yield a stream to write the export to. A regular file is created or replaced only if the block succeeds.
 
         Raises MesosctlError if writing fails, which includes a pipe whose reader has exited.
@@ -108,7 +108,7 @@ def write(stream: BinaryIO, tar: Iterable[bytes]) -> FileSummary:
         digest.update(chunk)
         size, last = size + len(chunk), chunk
 
-    checksum = _checksum_block(digest.hexdigest())
+    checksum = _make_checksum_block(digest.hexdigest())
     digest.update(checksum)
     # Write the last chunk and the checksum at once, because a tar that reads from a pipe exits at the end of the
     # archive.
@@ -130,7 +130,7 @@ class TarSource:
 
         Does nothing for a pipe, which can be read only once.
         """
-        with _reading(self.name):
+        with _refuse_on_read_error(self.name):
             if stat.S_ISREG(os.fstat(self._stream.fileno()).st_mode):
                 start = self._stream.tell()
                 for _ in self.chunks():
@@ -164,7 +164,7 @@ class TarSource:
         digest.update(held_back[:-BLOCK])
         last_block = held_back[-BLOCK:]
         has_checksum = last_block.startswith(CHECKSUM)
-        if has_checksum and last_block != _checksum_block(digest.hexdigest()):
+        if has_checksum and last_block != _make_checksum_block(digest.hexdigest()):
             raise RefusedError("the file is damaged: its checksum is wrong", where=self.name, fix="use another copy")
         if not has_checksum and (ANNOUNCEMENT.encode() in start or held_back != END_OF_ARCHIVE):
             raise RefusedError("the file is truncated, or its end was changed", where=self.name, fix="use another copy")
@@ -174,16 +174,16 @@ class TarSource:
         yield held_back
 
     def _read(self, size: int) -> bytes:
-        with _reading(self.name):
+        with _refuse_on_read_error(self.name):
             return self._stream.read(size)
 
 
-def _checksum_block(sha256: str) -> bytes:
+def _make_checksum_block(sha256: str) -> bytes:
     return (CHECKSUM + sha256.encode() + b"\n").ljust(BLOCK, b"\0")
 
 
 @contextmanager
-def _reading(name: str) -> Iterator[None]:
+def _refuse_on_read_error(name: str) -> Iterator[None]:
     try:
         yield
     except OSError as error:

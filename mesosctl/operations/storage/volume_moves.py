@@ -28,19 +28,19 @@ from contextlib import contextmanager, suppress
 
 from mesosctl.clients import requirements
 from mesosctl.clients.apis import ClusterApis
-from mesosctl.clients.master import Agent, is_of
+from mesosctl.clients.master import Agent, is_agent_of_host
 from mesosctl.clients.residents import ResidentCrashing, Residents, ResidentsUnsupported, ResidentTimeout
 from mesosctl.clients.state import AppState
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.operations.agents.drain import draining
+from mesosctl.operations.agents.drain import open_drain
 from mesosctl.operations.apps import volume_plan
-from mesosctl.operations.apps.drain_plan import successor_of
+from mesosctl.operations.apps.drain_plan import make_successor
 from mesosctl.operations.apps.volume_plan import VolumePlan, VolumePlanner, is_on, is_usable
 from mesosctl.operations.context import ClusterReader, ClusterWriter
-from mesosctl.operations.storage.volume_data import Meter, await_volume, copy_volume, unmetered
+from mesosctl.operations.storage.volume_data import Meter, await_volume, copy_volume, show_no_progress
 from mesosctl.operations.storage.volume_target import UnfitTarget, provide_image, require_space
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
 from mesosctl.support.text import printable
@@ -56,7 +56,7 @@ ALTERNATIVES = 2
 OR_DELETE = "To delete the host's volumes instead, add --delete-volumes; `mesosctl volume export APP FILE` saves one"
 
 
-def hostnames(cluster: Cluster, host: Host) -> frozenset[str]:
+def list_agent_hostnames(cluster: Cluster, host: Host) -> frozenset[str]:
     """Return the names under which Marathon may know the agent of a host. Empty if the host is not an agent."""
     if not host.has(Role.AGENT):
         return frozenset()
@@ -71,44 +71,48 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
 
     Raises RefusedError if the volumes might be movable, but that cannot be found out or done right now.
     """
-    names = hostnames(context.cluster, host)
+    names = list_agent_hostnames(context.cluster, host)
     volumes = [volume for agent in holdings for volume in agent.volumes if volume.app]
 
     try:
-        workloads = _resident_workloads(context, host)
+        workloads = _fetch_resident_workloads(context, host)
         if not workloads:
             return VolumePlan()
         with context.apis() as apis:
             residents, agents = Residents(apis.marathon).list(), apis.master().agents()
     except ResidentsUnsupported:
         reason = "this Marathon cannot move volumes"
-        plan = volume_plan.without_support(workloads, names, reason)
+        plan = volume_plan.plan_without_move_support(workloads, names, reason)
         # This is the bundled runtime of an earlier release, so an upgrade would make the move possible.
         if plan.losses and context.cluster.can(Capability.TRASH):
-            raise _cannot_move(host, reason, "mesosctl upgrade") from None
+            raise _make_move_refusal(host, reason, "mesosctl upgrade") from None
         return plan
     except MesosctlError as error:
         # An outage of Marathon or the master must not turn volumes that could move into losses.
         if volumes:
-            raise _cannot_move(host, error.what, "`mesosctl doctor` says why") from None
+            raise _make_move_refusal(host, error.what, "`mesosctl doctor` says why") from None
         return VolumePlan(is_known=False)
 
     # The master reports a drained agent as inactive, so `holdings` has to show whether that one responds.
-    own_agent = next((agent for agent in agents if is_of(agent, host) and (agent.connected or agent.deactivated)), None)
+    own_agent = next(
+        (agent for agent in agents if is_agent_of_host(agent, host) and (agent.connected or agent.deactivated)), None
+    )
     is_silent = own_agent is None or any(agent.error for agent in holdings)
     if is_silent and any(is_on(resident.site, names) for resident in residents):
-        raise _cannot_move(host, "its agent is not responding", f"mesosctl restart mesos-agent --limit {host.name}")
+        raise _make_move_refusal(
+            host, "its agent is not responding", f"mesosctl restart mesos-agent --limit {host.name}"
+        )
 
     # Data can be copied only to hosts of the inventory, because that needs SSH.
-    destinations = [agent for agent in agents if _host_of(context.cluster, agent)]
+    destinations = [agent for agent in agents if _find_agent_host(context.cluster, agent)]
     preferred = next((agent.hostname for agent in agents if _is_successor(context.cluster, agent, successor)), "")
     if successor and own_agent and not preferred:
-        destinations.append(successor_of(own_agent, successor))
+        destinations.append(make_successor(own_agent, successor))
 
     # An agent that is merely down could take a volume later. Such a volume blocks the move for now, but is not lost.
     absent: list[str] = []
     for other in context.cluster.with_role(Role.AGENT):
-        if other.name != host.name and not any(is_of(agent, other) for agent in destinations):
+        if other.name != host.name and not any(is_agent_of_host(agent, other) for agent in destinations):
             absent.append(agent_flags(context.cluster, other)["hostname"])
 
     planner = VolumePlanner(residents, workloads, destinations, names, preferred or successor, absent)
@@ -116,7 +120,7 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
     if plan.hindrances:
         reasons = dict.fromkeys(f"{hindrance.app}: {hindrance.reason}" for hindrance in plan.hindrances)
         fixes = dict.fromkeys(hindrance.fix for hindrance in plan.hindrances)
-        raise _cannot_move(host, "\n    ".join(map(printable, reasons)), "; ".join(map(printable, fixes)))
+        raise _make_move_refusal(host, "\n    ".join(map(printable, reasons)), "; ".join(map(printable, fixes)))
     return plan
 
 
@@ -125,30 +129,30 @@ def plan_giving_up(context: ClusterReader, host: Host) -> VolumePlan:
     if not host.has(Role.AGENT):
         return VolumePlan()
 
-    names = hostnames(context.cluster, host)
+    names = list_agent_hostnames(context.cluster, host)
     try:
-        workloads = _resident_workloads(context, host)
+        workloads = _fetch_resident_workloads(context, host)
         if not workloads:
             return VolumePlan()
         with context.apis() as apis:
-            return volume_plan.giving_up(Residents(apis.marathon).list(), names)
+            return volume_plan.plan_giving_up_all(Residents(apis.marathon).list(), names)
     except ResidentsUnsupported:
-        return volume_plan.without_support(workloads, names, "")
+        return volume_plan.plan_without_move_support(workloads, names, "")
     except MesosctlError:
         return VolumePlan(is_known=False)
 
 
 def move_volumes(
-    context: ClusterWriter, host: Host, plan: VolumePlan, timeout: float, meter: Meter = unmetered
+    context: ClusterWriter, host: Host, plan: VolumePlan, timeout: float, meter: Meter = show_no_progress
 ) -> None:
     """Move all instances off the host, one at a time, except those that the plan gives up."""
-    if not (workloads := _resident_workloads(context, host)):
+    if not (workloads := _fetch_resident_workloads(context, host)):
         return
     try:
         with context.apis() as apis:
             _Mover(context, apis, host, timeout, meter).run(plan)
     except ResidentsUnsupported:
-        unmoved = volume_plan.without_support(workloads, hostnames(context.cluster, host), "")
+        unmoved = volume_plan.plan_without_move_support(workloads, list_agent_hostnames(context.cluster, host), "")
         # Continuing would lose the volumes of an app that the confirmed plan did not list.
         if not unmoved.lost_apps <= plan.lost_apps:
             raise
@@ -156,7 +160,7 @@ def move_volumes(
 
 def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
     """Tell Marathon to abandon the volumes on the agent with one of these hostnames, so apps start on empty ones."""
-    if not host.has(Role.AGENT) or not (workloads := _resident_workloads(context, host)):
+    if not host.has(Role.AGENT) or not (workloads := _fetch_resident_workloads(context, host)):
         return
 
     with context.apis() as apis:
@@ -164,7 +168,7 @@ def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) 
         try:
             listed = residents.list()
         except ResidentsUnsupported:
-            losses = volume_plan.without_support(workloads, names, "").losses
+            losses = volume_plan.plan_without_move_support(workloads, names, "").losses
             if losses:
                 context.record_change("volumes given up", host.name)
                 apis.marathon.wipe([loss.instance for loss in losses])
@@ -185,7 +189,7 @@ class _Mover:
         self._context = context
         self._apis = apis
         self._host = host
-        self._hostnames = hostnames(context.cluster, host)
+        self._hostnames = list_agent_hostnames(context.cluster, host)
         self._timeout = timeout
         self._residents = Residents(apis.marathon, timeout)
 
@@ -233,15 +237,15 @@ class _Mover:
         if not is_valid_here:
             return
 
-        with self._cancelled_on_failure(resident):
+        with self._cancel_on_failure(resident):
             self._find_target(resident, preferred)
-            with self._residents.leased(resident.id, HOLD_REASON) as stopped:
+            with self._residents.hold_with_lease(resident.id, HOLD_REASON) as stopped:
                 self._copy(stopped)
                 self._residents.switch(stopped)
         self._finish(resident)
 
     @contextmanager
-    def _cancelled_on_failure(self, resident: Resident) -> Iterator[None]:
+    def _cancel_on_failure(self, resident: Resident) -> Iterator[None]:
         """Cancel the move if the block fails, so that no reservation is left behind.
 
         Marathon refuses the cancellation if it has already received the switch and launched a task. That error is
@@ -290,15 +294,15 @@ class _Mover:
 
     def _prepare(self, reserved: Resident) -> None:
         """Pull the app's images onto the destination, and check its disk space. Raises UnfitTarget if either fails."""
-        destination = self._destination_of(reserved)
+        destination = self._require_destination(reserved)
         assert reserved.spare
-        if not (sources := self._reported(reserved.site)):
+        if not (sources := self._fetch_site_volumes(reserved.site)):
             what = f"the agent does not report the volumes of {reserved.app}"
             raise MesosctlError(what, where=self._host.name, fix="`mesosctl doctor` says why; then run this again")
 
-        workload = _resident_workloads(self._context, self._host).get(reserved.app)
+        workload = _fetch_resident_workloads(self._context, self._host).get(reserved.app)
         # Images come first, because they may take space on the same disk.
-        for image in requirements.images(workload) if workload and not reserved.suspended else ():
+        for image in requirements.list_images(workload) if workload and not reserved.suspended else ():
             self._context.events.say(f"{reserved.app}: getting {printable(image.name)} onto {destination.name}")
             provide_image(self._context, destination, reserved.app, image)
 
@@ -311,7 +315,7 @@ class _Mover:
 
     def _copy(self, stopped: Resident) -> None:
         """Copy each volume of a stopped instance to the volume with the same path in its spare site."""
-        destination = self._destination_of(stopped)
+        destination = self._require_destination(stopped)
         assert stopped.site
         assert stopped.spare
         targets = {volume.path: volume.id for volume in stopped.spare.volumes}
@@ -337,22 +341,22 @@ class _Mover:
         try:
             moved = self._residents.wait_ready(resident.id)
         except ResidentTimeout:
-            raise self._failed_on_copy(resident, f"it is not healthy after {self._timeout:g} s") from None
+            raise self._handle_failure_on_copy(resident, f"it is not healthy after {self._timeout:g} s") from None
         except ResidentCrashing as crashing:
-            raise self._failed_on_copy(resident, crashing.what) from None
+            raise self._handle_failure_on_copy(resident, crashing.what) from None
 
         assert moved.site
         if moved.launch_error and not moved.suspended:
-            raise self._failed_on_copy(resident, printable(moved.launch_error))
+            raise self._handle_failure_on_copy(resident, printable(moved.launch_error))
         # Ask the agent itself, because Marathon needs a minute to notice that a host has lost power.
-        if not self._reported(moved.site):
-            raise self._failed_on_copy(resident, f"the agent of {moved.site.host} does not report that copy")
+        if not self._fetch_site_volumes(moved.site):
+            raise self._handle_failure_on_copy(resident, f"the agent of {moved.site.host} does not report that copy")
 
         self._residents.finish(resident.id)
         state = "suspended" if moved.suspended else "running"
         self._context.events.say(f"{resident.app}: moved with its data, and {state} on {moved.site.host}")
 
-    def _failed_on_copy(self, resident: Resident, reason: str) -> MesosctlError:
+    def _handle_failure_on_copy(self, resident: Resident, reason: str) -> MesosctlError:
         """Move the instance back to its original if that loses nothing. Return an error that says which data is
         valid.
         """
@@ -372,14 +376,14 @@ class _Mover:
         This releases the copy, so the original's agent must still report the original.
         """
         current = self._residents.get(resident.id)
-        if not current.awaits_first_start or not self._reported(current.spare):
+        if not current.awaits_first_start or not self._fetch_site_volumes(current.spare):
             return False
-        if not current.stopped and not self._reported(current.site):
+        if not current.stopped and not self._fetch_site_volumes(current.site):
             # The copy's agent is silent, so nobody can tell whether the task has started.
             return False
 
         # The hold stops a launch that is under way.
-        with self._residents.leased(resident.id, HOLD_REASON) as stopped:
+        with self._residents.hold_with_lease(resident.id, HOLD_REASON) as stopped:
             # Checked again, because the task may have started, and written to the copy, before the hold stopped it.
             if stopped.awaits_first_start:
                 self._residents.cancel(resident.id)
@@ -389,14 +393,16 @@ class _Mover:
         """Return whether a spare site from an earlier run is on another agent that is usable and reports its
         volumes.
         """
-        return not is_on(spare, self._hostnames) and bool(self._destination(spare.host) and self._reported(spare))
+        return not is_on(spare, self._hostnames) and bool(
+            self._find_destination(spare.host) and self._fetch_site_volumes(spare)
+        )
 
-    def _reported(self, site: VolumeSite | None) -> dict[str, StoredVolume]:
+    def _fetch_site_volumes(self, site: VolumeSite | None) -> dict[str, StoredVolume]:
         """Ask a site's agent for its volumes, and return them by path. The result is empty unless it reports them
         all.
         """
         cluster = self._context.cluster
-        hosts = [host for host in cluster.with_role(Role.AGENT) if is_on(site, hostnames(cluster, host))]
+        hosts = [host for host in cluster.with_role(Role.AGENT) if is_on(site, list_agent_hostnames(cluster, host))]
         if site is None or not hosts:
             return {}
 
@@ -405,39 +411,39 @@ class _Mover:
             return {}
         return {volume.path: present[volume.id] for volume in site.volumes}
 
-    def _destination_of(self, resident: Resident) -> Host:
+    def _require_destination(self, resident: Resident) -> Host:
         """Return the host of an instance's spare site. Raises MesosctlError if that is no usable agent of the
         inventory.
         """
-        if resident.spare and (destination := self._destination(resident.spare.host)):
+        if resident.spare and (destination := self._find_destination(resident.spare.host)):
             return destination
         fix = "add that agent to the inventory, or bring it back; then run this again"
         raise MesosctlError(f"{resident.app} was placed on an agent that cannot be filled", fix=fix)
 
-    def _destination(self, hostname: str) -> Host | None:
+    def _find_destination(self, hostname: str) -> Host | None:
         """Return the inventory's host for the usable agent with this hostname, or None."""
         agents = (agent for agent in self._apis.master().agents() if agent.hostname == hostname and is_usable(agent))
-        return next((_host_of(self._context.cluster, agent) for agent in agents), None)
+        return next((_find_agent_host(self._context.cluster, agent) for agent in agents), None)
 
 
-def _resident_workloads(context: ClusterReader, host: Host) -> Mapping[str, AppState]:
+def _fetch_resident_workloads(context: ClusterReader, host: Host) -> Mapping[str, AppState]:
     """Return all of the cluster's apps and pods that have persistent volumes, by id."""
-    with draining(context, host) as drain:
-        return {id: workload for id, workload in drain.workloads().items() if workload.is_resident}
+    with open_drain(context, host) as drain:
+        return {id: workload for id, workload in drain.read_workloads().items() if workload.is_resident}
 
 
 def _has_spare(resident: Resident) -> bool:
     return resident.move is MoveStage.RESERVED
 
 
-def _host_of(cluster: Cluster, agent: Agent) -> Host | None:
-    return next((host for host in cluster.with_role(Role.AGENT) if is_of(agent, host)), None)
+def _find_agent_host(cluster: Cluster, agent: Agent) -> Host | None:
+    return next((host for host in cluster.with_role(Role.AGENT) if is_agent_of_host(agent, host)), None)
 
 
 def _is_successor(cluster: Cluster, agent: Agent, successor: str) -> bool:
-    return cluster.has_host(successor) and is_of(agent, cluster.host(successor))
+    return cluster.has_host(successor) and is_agent_of_host(agent, cluster.host(successor))
 
 
-def _cannot_move(host: Host, reason: str, remedy: str) -> RefusedError:
+def _make_move_refusal(host: Host, reason: str, remedy: str) -> RefusedError:
     what = f"refused, nothing was deleted. The volumes of {host.name} cannot be moved now:\n    {reason}"
     return RefusedError(what, fix=f"{remedy}; then run this again.\n  {OR_DELETE}")

@@ -53,7 +53,7 @@ class VolumeReader:
         """The ids of the instances whose local copy was lost. They do not get another."""
 
     @contextmanager
-    def streams(
+    def open_streams(
         self, instance: Resident | None, volumes: Sequence[StoredVolume], *, is_live: bool
     ) -> Iterator[list[Stream]]:
         """Yield a list with a tar stream for each volume. Read the streams one after another, inside the block.
@@ -62,12 +62,12 @@ class VolumeReader:
         copies are made, or else when the block ends. `is_live` tolerates files that change while they are read.
         """
         with ExitStack() as pause, ExitStack() as on_host:
-            copies = self._prepare(instance, volumes, on_host) if instance else []
+            copies = self._prepare_copies(instance, volumes, on_host) if instance else []
 
-            pause.enter_context(self._stops.stopped(instance, volumes))
-            if instance and copies and self._make(instance, copies, on_host):
+            pause.enter_context(self._stops.keep_stopped(instance, volumes))
+            if instance and copies and self._make_copies(instance, copies, on_host):
                 pause.close()
-                streams = [self._sent(instance, copy) for copy in copies]
+                streams = [self._download_copy(instance, copy) for copy in copies]
                 is_copied = True
             else:
                 streams = [read_volume(self._context, volume, is_live=is_live) for volume in volumes]
@@ -77,7 +77,7 @@ class VolumeReader:
                 self.pauses.append(Pause(instance.app, instance.id, volumes[0].host, local_copy=is_copied))
             yield [on_host.enter_context(closing(stream)) for stream in streams]
 
-    def until_complete(self, write: Callable[[], Written]) -> Written:
+    def retry_on_lost_copy(self, write: Callable[[], Written]) -> Written:
         """Call `write` until it completes without losing a local copy, and return its result.
 
         Each call must write its file from the beginning.
@@ -95,7 +95,9 @@ class VolumeReader:
         """
         self._stops.await_return(done=done)
 
-    def _prepare(self, instance: Resident, volumes: Sequence[StoredVolume], on_host: ExitStack) -> list[LocalCopy]:
+    def _prepare_copies(
+        self, instance: Resident, volumes: Sequence[StoredVolume], on_host: ExitStack
+    ) -> list[LocalCopy]:
         """Return a `LocalCopy` for each volume, measured but not yet made, or an empty list if copies cannot be used.
 
         Either all volumes get a copy or none does, because a single volume without one keeps the instance stopped
@@ -104,27 +106,27 @@ class VolumeReader:
         if not self._copies_locally or instance.suspended or instance.id in self._lost_copies:
             return []
 
-        copies = [on_host.enter_context(LocalCopy.of(self._context, volume)) for volume in volumes]
+        copies = [on_host.enter_context(LocalCopy.start_script(self._context, volume)) for volume in volumes]
         try:
             _require_room([copy.measure() for copy in copies], volumes[0].host)
         except NoCopy as obstacle:
-            self._do_without(instance, obstacle, on_host)
+            self._abandon_copies(instance, obstacle, on_host)
             return []
         return copies
 
-    def _make(self, instance: Resident, copies: Sequence[LocalCopy], on_host: ExitStack) -> bool:
+    def _make_copies(self, instance: Resident, copies: Sequence[LocalCopy], on_host: ExitStack) -> bool:
         """Make the local copies, and return whether all succeeded."""
         try:
             for copy in copies:
                 copy.make()
         except NoCopy as obstacle:
-            self._do_without(instance, obstacle, on_host)
+            self._abandon_copies(instance, obstacle, on_host)
             return False
 
         self._context.events.say(f"Copied the data of {instance.app} on its host; starting it again")
         return True
 
-    def _do_without(self, instance: Resident, obstacle: NoCopy, on_host: ExitStack) -> None:
+    def _abandon_copies(self, instance: Resident, obstacle: NoCopy, on_host: ExitStack) -> None:
         """Delete the local copies, and warn that the instance will be stopped for the whole transfer."""
         on_host.close()
         self._context.events.warn(
@@ -132,7 +134,7 @@ class VolumeReader:
             f"because {obstacle.where} cannot keep a local copy: {obstacle.what}"
         )
 
-    def _sent(self, instance: Resident, copy: LocalCopy) -> Stream:
+    def _download_copy(self, instance: Resident, copy: LocalCopy) -> Stream:
         """Yield the tar stream of a local copy. Raises CopyLost if the copy is deleted meanwhile."""
         try:
             yield from copy.read()

@@ -98,7 +98,7 @@ def place_of_previous(volume: Volume) -> str:
     return f"{_folder_prefix(volume)}*/data"
 
 
-def host_accounts(definition: Json, default: str | None) -> list[str]:
+def list_host_accounts(definition: Json, default: str | None) -> list[str]:
     """Return the host's accounts, other than root, that the tasks of an app or a pod run as.
 
     The list is empty for a Docker app, because its image has its own accounts.
@@ -121,7 +121,7 @@ class Swap:
     folder: str
 
     @classmethod
-    def of(cls, volume: Volume) -> Swap:
+    def for_volume(cls, volume: Volume) -> Swap:
         """Return a new filling of a volume, with a unique name for its folder."""
         moment = "" if is_whole_disk(volume) else time.strftime("%Y%m%dT%H%M%SZ-", time.gmtime())
         return cls(volume, _folder_prefix(volume) + moment + secrets.token_hex(4))
@@ -136,24 +136,24 @@ class Swap:
 
     def prepare(self) -> str:
         """Return the script that deletes leftovers of earlier fillings, and creates the empty folder `incoming`."""
-        return self._script(_PREPARE, _ENTER, "mkdir -m 755 incoming\n")
+        return self._build_script(_PREPARE, _ENTER, "mkdir -m 755 incoming\n")
 
     def hand_over(self, accounts: Sequence[str]) -> str:
         """Return the script that gives the new files to the first of these accounts, unless one of them owns the
         data.
         """
-        return self._script(_ENTER, f"set -- {shlex.join(accounts)}\n", _HAND_OVER)
+        return self._build_script(_ENTER, f"set -- {shlex.join(accounts)}\n", _HAND_OVER)
 
     def commit(self) -> str:
         """Return the script that moves the volume's contents to `previous`, and the new data into the volume."""
         swap = _SWAP_ENTRIES if is_whole_disk(self.volume) else _SWAP_DIRECTORY
-        return self._script(_ENTER, _UNINTERRUPTED, swap, _REPORT, _CLEAN_UP)
+        return self._build_script(_ENTER, _UNINTERRUPTED, swap, _REPORT, _CLEAN_UP)
 
     def discard(self) -> str:
         """Return the script that deletes the new data. Never run it after `commit`, which may still be running."""
-        return self._script(_ENTER, _CLEAN_UP)
+        return self._build_script(_ENTER, _CLEAN_UP)
 
-    def _script(self, *parts: str) -> str:
+    def _build_script(self, *parts: str) -> str:
         siblings = ON_WHOLE_DISK if is_whole_disk(self.volume) else "*"
         variables = {"volume": self.volume.path, "folder": self.folder, "siblings": siblings}
         return "".join([*(f"{name}={shlex.quote(value)}\n" for name, value in variables.items()), *parts])

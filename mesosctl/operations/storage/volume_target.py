@@ -56,8 +56,8 @@ def require_space(context: ClusterReader, copies: Sequence[tuple[Volume, Volume]
     """
     needed: Counter[str] = Counter()
     for source, target in copies:
-        *_, used = _output(context, source.host, USED.format(path=shlex.quote(source.path)))
-        *_, device, free = _output(context, target.host, FREE.format(path=shlex.quote(target.path)))
+        *_, used = _run_script(context, source.host, USED.format(path=shlex.quote(source.path)))
+        *_, device, free = _run_script(context, target.host, FREE.format(path=shlex.quote(target.path)))
         needed[device] += int(used)
         if needed[device] > int(free):
             raise UnfitTarget(
@@ -82,7 +82,7 @@ def provide_image(context: ClusterReader, host: Host, app: str, image: Image) ->
     )
 
     try:
-        _output(context, host.name, script)
+        _run_script(context, host.name, script)
     except _ScriptFailed as error:
         problem = f"{host.name} cannot pull {printable(image.name)}: {error.what}"
         if not image.may_have_login:
@@ -92,7 +92,7 @@ def provide_image(context: ClusterReader, host: Host, app: str, image: Image) ->
         context.events.warn(f"{app}: {problem}. Its task will try again with the app's own login")
 
 
-def _output(context: ClusterReader, host: str, script: str) -> list[str]:
+def _run_script(context: ClusterReader, host: str, script: str) -> list[str]:
     """Run a shell script on a host, and return the lines of its output. Raises `_ScriptFailed` if it fails."""
     lines: list[str] = []
     with closing(context.connect(context.cluster)) as transport:

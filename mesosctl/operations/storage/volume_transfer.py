@@ -20,7 +20,7 @@ from mesosctl.clients.specs import definition_of, has_volumes, is_pod
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host
-from mesosctl.operations.agents.workloads_at_risk import at_stake
+from mesosctl.operations.agents.workloads_at_risk import list_workloads_at_risk
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.storage import fill_cost, volume_file
@@ -28,15 +28,15 @@ from mesosctl.operations.storage.fill_cost import EndangeredEntry, Fill
 from mesosctl.operations.storage.volume_data import (
     Meter,
     await_volume,
-    counted,
+    count_bytes,
     fill_volume,
-    previous_place,
-    unmetered,
+    locate_previous_contents,
+    show_no_progress,
 )
 from mesosctl.operations.storage.volume_file import FileSummary, TarSource, TarTarget
 from mesosctl.operations.storage.volume_reading import READING_INTERRUPTED, Pause, VolumeReader
 from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
-from mesosctl.operations.storage.volumes import measured_holdings, require_reports, volume_name
+from mesosctl.operations.storage.volumes import measure_holdings, require_reports, volume_name
 from mesosctl.shared.marathon_model import parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes
@@ -52,7 +52,7 @@ class VolumeChoice:
     name: str = ""
     """The name or container path of the volume, if an instance has several."""
 
-    def among(self, volumes: Sequence[StoredVolume]) -> StoredVolume | None:
+    def select_from(self, volumes: Sequence[StoredVolume]) -> StoredVolume | None:
         """Return the one of these volumes that is meant, or None if the owner has none among them.
 
         Raises RefusedError, with a list of the candidates, if the owner has volumes but not exactly one matches.
@@ -127,7 +127,7 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
     target: TarTarget
     stops: bool = True
     copies_locally: bool = True
-    meter: Meter = unmetered
+    meter: Meter = show_no_progress
     action = "volume export"
     when_interrupted = READING_INTERRUPTED
 
@@ -140,8 +140,8 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
         overwritten.
         """
         replaces = self.target.replaces()
-        users = VolumeUsers.ask(context, _holdings_even_of_stopped_agents(context))
-        volume = self._volume(users)
+        users = VolumeUsers.ask(context, _fetch_holdings_with_fallback(context))
+        volume = self._find_volume(users)
 
         stops = self.stops and not volume.entry
         instance = users.instance_to_stop(volume, otherwise=NO_STOP) if stops else None
@@ -161,28 +161,32 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
 
         def write() -> FileSummary:
             with (
-                self.target.opened() as stream,
-                reader.streams(plan.instance, [volume], is_live=plan.is_live) as (chunks,),
+                self.target.open_for_writing() as stream,
+                reader.open_streams(plan.instance, [volume], is_live=plan.is_live) as (chunks,),
                 self.meter(volume.app or volume.id, volume.used_bytes) as on_progress,
             ):
-                return volume_file.write(stream, counted(chunks, on_progress))
+                return volume_file.write(stream, count_bytes(chunks, on_progress))
 
-        file = reader.until_complete(write) if self.target.is_file else write()
+        file = reader.retry_on_lost_copy(write) if self.target.is_file else write()
         reader.await_return(done=f"{self.target.name} is complete")
         return Transferred(volume=volume, file=file, pauses=reader.pauses)
 
-    def _volume(self, users: VolumeUsers) -> StoredVolume:
+    def _find_volume(self, users: VolumeUsers) -> StoredVolume:
         """Return the trash entry or the volume that the operator has chosen. Raises RefusedError if there is none.
 
         An orphan that no instance refers to is chosen only if nothing else matches.
         """
         trash = (entry for agent in users.holdings for entry in agent.trash)
         volume = next((entry for entry in trash if entry.entry == self.choice.owner), None)
-        volume = volume or self.choice.among(users.without_leftovers()) or self.choice.among(users.volumes())
+        volume = (
+            volume
+            or self.choice.select_from(users.without_leftovers())
+            or self.choice.select_from(users.list_valid_volumes())
+        )
 
         if volume is None:
             require_reports(users.holdings)
-            if spare := self.choice.among(users.spares()):
+            if spare := self.choice.select_from(users.list_spare_volumes()):
                 what = f"this volume of {spare.app} is left from an unfinished move, and is not the valid one"
                 raise RefusedError(what, where=spare.host, fix=f"`mesosctl volume list {spare.app}` shows both")
             raise RefusedError(f"no agent has a volume of {self.choice.owner}", fix="mesosctl volume list shows them")
@@ -216,7 +220,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
 
     choice: VolumeChoice
     source: TarSource
-    meter: Meter = unmetered
+    meter: Meter = show_no_progress
     action = "volume import"
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
@@ -226,9 +230,9 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         """Decide which volume gets the data, verify the file, and estimate which trash entries may have to make
         room.
         """
-        users = VolumeUsers.ask(context, measured_holdings(context))
-        by_id = next((volume for volume in users.volumes() if volume.id == self.choice.owner), None)
-        volume = self.choice.among([by_id] if by_id else users.without_leftovers())
+        users = VolumeUsers.ask(context, measure_holdings(context))
+        by_id = next((volume for volume in users.list_valid_volumes() if volume.id == self.choice.owner), None)
+        volume = self.choice.select_from([by_id] if by_id else users.without_leftovers())
 
         if volume is None:
             plan = self._plan_first_volume(users, context)
@@ -239,7 +243,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         self.source.verify()
 
         plan = replace(plan, size=self.source.summary.size if self.source.summary else None)
-        return replace(plan, endangered=fill_cost.estimate([_fill_of(plan, context)], users.holdings).endangered)
+        return replace(plan, endangered=fill_cost.estimate([_describe_fill(plan, context)], users.holdings).endangered)
 
     def _plan_first_volume(self, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import into an app that has no volume yet. Raises an error unless that is certain."""
@@ -251,7 +255,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         if any(resident.app == app for resident in users.residents) or not context.is_whole:
             raise RefusedError(f"these agents have no volume of {app}", fix=f"mesosctl app show {app} says where it is")
 
-        definition = _resident_app(app, context)
+        definition = _fetch_resident_definition(app, context)
         self.choice.require_one_defined(definition)
         return ImportPlan(question=f"Import into {app}?", app=app, volume=None, definition=definition)
 
@@ -261,7 +265,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         No instance would ever see data that went into the orphan, so the app gets a new instance with new volumes.
         Raises RefusedError if Marathon cannot do that, or if the app has not been scaled to 0.
         """
-        app, stranded = orphan.app, users.owner(orphan)
+        app, stranded = orphan.app, users.find_owner(orphan)
         if users.obstacle:
             what = f"this volume of {app} is orphaned: Marathon has a new framework id, and no instance will get it"
             fix = f"destroy {app}, run it again so that it gets a new volume, scale it to 0, and import into that"
@@ -274,21 +278,21 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
             question=f"Import into {app}?",
             app=app,
             volume=None,
-            definition=_resident_app(app, context),
+            definition=_fetch_resident_definition(app, context),
             orphan=orphan,
             stranded=stranded,
         )
 
     def _plan_existing(self, volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import that overwrites an existing volume."""
-        previous = previous_place(context.cluster, volume)
+        previous = locate_previous_contents(context.cluster, volume)
         # An earlier release of the bundled agent reports no disk, and cannot fill volumes.
         if users.obstacle and not volume.disk and not previous:
             raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=users.obstacle.fix)
 
         instance = users.instance_to_stop(volume)
         if volume.app and volume.framework_id:
-            _require_taker(volume, users, context)
+            _require_instance_for_volume(volume, users, context)
         question = f"Import into {volume.app or volume.id}?"
         return ImportPlan(question=question, app=volume.app, volume=volume, instance=instance, previous=previous)
 
@@ -298,7 +302,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
             return self._fill_new(plan, context)
 
         pauses = Pauses(context)
-        with pauses.stopped(plan.instance, [plan.volume]):
+        with pauses.keep_stopped(plan.instance, [plan.volume]):
             transferred = self._fill(plan.volume, context)
             if plan.instance:
                 with context.apis() as apis:
@@ -322,9 +326,9 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
 
             instance = residents.add(app, context.action)
             context.record_change(f"{instance.id} added")
-            with residents.held(instance.id, context.action) as held:
+            with residents.keep_stopped(instance.id, context.action) as held:
                 assert held.site
-                volume = choice.among([await_volume(context, volume.id) for volume in held.site.volumes])
+                volume = choice.select_from([await_volume(context, volume.id) for volume in held.site.volumes])
                 assert volume
                 transferred = self._fill(volume, context)
                 residents.note_filled(instance.id)
@@ -335,7 +339,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         size = self.source.summary.size if self.source.summary else 0
         try:
             with self.meter(volume.app or volume.id, size) as on_progress:
-                filled = fill_volume(context, volume, counted(self.source.chunks(), on_progress), size=size)
+                filled = fill_volume(context, volume, count_bytes(self.source.chunks(), on_progress), size=size)
         # A refusal would mean that nothing has changed, but the instance has already been stopped.
         except RefusedError as error:
             raise MesosctlError(error.what, where=error.where, fix=f"the volume is unchanged; {error.fix}") from None
@@ -343,22 +347,22 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return Transferred(volume=volume, file=self.source.summary, disarmed=filled.disarmed)
 
 
-def _fill_of(plan: ImportPlan, context: ClusterReader) -> Fill:
+def _describe_fill(plan: ImportPlan, context: ClusterReader) -> Fill:
     """Return the size and the possible places of the planned import, for `fill_cost.estimate`.
 
     The size of data from a pipe is unknown, so it is taken to be the size that is reserved for the volume.
     """
     if plan.volume:
-        return Fill(size=plan.size or _bytes(plan.volume.megabytes), volume_id=plan.volume.id)
+        return Fill(size=plan.size or _to_bytes(plan.volume.megabytes), volume_id=plan.volume.id)
 
     assert plan.definition
-    hosts = fill_cost.possible_hosts(context.cluster, plan.definition)
-    return Fill(size=plan.size or _largest_volume(plan.definition), hosts=hosts)
+    hosts = fill_cost.list_possible_hosts(context.cluster, plan.definition)
+    return Fill(size=plan.size or _largest_volume_bytes(plan.definition), hosts=hosts)
 
 
-def _largest_volume(definition: Spec) -> int:
+def _largest_volume_bytes(definition: Spec) -> int:
     """Return the size in bytes of the largest persistent volume in an app's or pod's definition."""
-    return _bytes(max(_volume_sizes(definition).values(), default=0))
+    return _to_bytes(max(_volume_sizes(definition).values(), default=0))
 
 
 def _volume_sizes(definition: Spec) -> VolumeSizes:
@@ -367,11 +371,11 @@ def _volume_sizes(definition: Spec) -> VolumeSizes:
     return defined_sizes(parse_pod(written) if is_pod(written) else parse_app(written))
 
 
-def _bytes(megabytes: float | None) -> int:
+def _to_bytes(megabytes: float | None) -> int:
     return round((megabytes or 0) * 2**20)
 
 
-def _resident_app(app: str, context: ClusterReader) -> Spec:
+def _fetch_resident_definition(app: str, context: ClusterReader) -> Spec:
     """Return the definition of an app or a pod. Raises RefusedError if it is missing or has no persistent volume."""
     with context.apis() as apis:
         definitions = apis.marathon.definitions()
@@ -384,7 +388,7 @@ def _resident_app(app: str, context: ClusterReader) -> Spec:
     )
 
 
-def _require_taker(volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> None:
+def _require_instance_for_volume(volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> None:
     """Raise RefusedError if no instance would use the imported data, or if the servers cannot tell.
 
     That is the case if the cluster's Marathon has created the volume, but none of its instances has it any more.
@@ -392,7 +396,7 @@ def _require_taker(volume: StoredVolume, users: VolumeUsers, context: ClusterRea
     if users.orphans is None:
         what = f"cannot tell whether an instance of {volume.app} will get this volume: the servers do not answer"
         raise RefusedError(what, where=volume.host, fix="mesosctl start-cluster; mesosctl doctor says what is wrong")
-    if users.obstacle or users.owner(volume):
+    if users.obstacle or users.find_owner(volume):
         return
 
     with context.apis() as apis:
@@ -402,14 +406,14 @@ def _require_taker(volume: StoredVolume, users: VolumeUsers, context: ClusterRea
         raise RefusedError(what, where=volume.host, fix="run this again once `mesosctl volume list` no longer has it")
 
 
-def _holdings_even_of_stopped_agents(context: ClusterReader) -> list[Holdings]:
+def _fetch_holdings_with_fallback(context: ClusterReader) -> list[Holdings]:
     """Return the volumes and the trash of each selected agent, even of one that does not answer.
 
     It must be possible to export data from a host whose agent no longer starts, so there the work directory is read
     over SSH instead.
     """
-    holdings = {agent.host: agent for agent in measured_holdings(context)}
+    holdings = {agent.host: agent for agent in measure_holdings(context)}
     if silent := [context.cluster.host(agent.host) for agent in holdings.values() if agent.error]:
         context.survey_hosts(silent)
-        holdings |= {agent.host: agent for agent in at_stake(context.on(*silent))}
+        holdings |= {agent.host: agent for agent in list_workloads_at_risk(context.on(*silent))}
     return list(holdings.values())

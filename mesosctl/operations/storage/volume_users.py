@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
-from mesosctl.clients.orphaned_volumes import orphaned
+from mesosctl.clients.orphaned_volumes import find_orphaned_volumes
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
@@ -26,7 +26,7 @@ UNFINISHED_RESTORE = "an unfinished `restore --app`"
 """The reason that `restore --app` gives for its holds. They never expire, as the volumes may be only half restored."""
 
 
-def finish_restore(app: str) -> str:
+def advise_finishing_restore(app: str) -> str:
     """Return the advice for an app that is held for `UNFINISHED_RESTORE`."""
     return f"unless that still runs, repeat it with the same file: mesosctl restore FILE --app {app} --replace-volume"
 
@@ -49,12 +49,12 @@ class VolumeUsers:
         try:
             with context.apis() as apis:
                 with suppress(MesosctlError):
-                    orphans = orphaned(apis, (volume for agent in holdings for volume in agent.volumes))
+                    orphans = find_orphaned_volumes(apis, (volume for agent in holdings for volume in agent.volumes))
                 return cls(holdings, Residents(apis.marathon).list(), orphans=orphans)
         except MesosctlError as error:
             return cls(holdings, obstacle=error, orphans=orphans)
 
-    def owner(self, volume: StoredVolume) -> Resident | None:
+    def find_owner(self, volume: StoredVolume) -> Resident | None:
         """Return the instance whose site has this volume, even if the volume is an orphan that it cannot use."""
         sites = ((resident, resident.site) for resident in self.residents if resident.site)
         return next((resident for resident, site in sites if volume.id in (own.id for own in site.volumes)), None)
@@ -64,7 +64,7 @@ class VolumeUsers:
         reported = {volume.id for agent in self.holdings for volume in agent.volumes}
         return resident.site is not None and reported.isdisjoint(volume.id for volume in resident.site.volumes)
 
-    def being_restored(self) -> set[str]:
+    def find_apps_being_restored(self) -> set[str]:
         """Return the ids of the apps and pods whose volumes a `restore --app` has not finished restoring."""
         return {resident.app for resident in self.residents if resident.held_for == UNFINISHED_RESTORE}
 
@@ -73,14 +73,16 @@ class VolumeUsers:
 
     def without_leftovers(self) -> list[StoredVolume]:
         """Return the result of `list_valid_volumes`, without the orphans that no instance refers to any more."""
-        return [volume for volume in self.volumes() if not self.is_orphaned(volume) or self.owner(volume)]
+        return [
+            volume for volume in self.list_valid_volumes() if not self.is_orphaned(volume) or self.find_owner(volume)
+        ]
 
-    def volumes(self) -> list[StoredVolume]:
+    def list_valid_volumes(self) -> list[StoredVolume]:
         """Return the agents' volumes, except those of spare sites, which are incomplete or out of date."""
-        spares = self.spares()
+        spares = self.list_spare_volumes()
         return [volume for agent in self.holdings for volume in agent.volumes if volume not in spares]
 
-    def spares(self) -> list[StoredVolume]:
+    def list_spare_volumes(self) -> list[StoredVolume]:
         """Return the volumes of spare sites: the new copy of an unfinished move, or the original after the switch."""
         ids = {volume.id for resident in self.residents if resident.spare for volume in resident.spare.volumes}
         return [volume for agent in self.holdings for volume in agent.volumes if volume.id in ids]
@@ -91,11 +93,11 @@ class VolumeUsers:
         Raises RefusedError if another command holds the instance, or if a task that Marathon cannot stop uses the
         volume. `otherwise` is an alternative for the operator, which is added to the error's advice.
         """
-        if resident := self.owner(volume):
+        if resident := self.find_owner(volume):
             if resident.held_for:
                 what = f"{volume.app} is held stopped for {resident.held_for}"
                 if resident.held_for == UNFINISHED_RESTORE:
-                    fixes = (finish_restore(volume.app), otherwise)
+                    fixes = (advise_finishing_restore(volume.app), otherwise)
                 else:
                     fixes = ("wait for that command, then run this again", otherwise)
                 raise RefusedError(what, where=volume.host, fix="\n  ".join(filter(None, fixes)))
@@ -116,7 +118,7 @@ class VolumeUsers:
 
         That includes an instance that is between two tasks, because it would be kept from starting.
         """
-        owner = self.owner(volume)
+        owner = self.find_owner(volume)
         return not (owner.suspended and owner.stopped) if owner else self.is_in_use(volume)
 
     def is_in_use(self, volume: StoredVolume) -> bool:
@@ -146,7 +148,7 @@ class Pauses:
         """The instances that were ready before their pause, and have not been seen ready since."""
 
     @contextmanager
-    def stopped(self, instance: Resident | None, volumes: Sequence[StoredVolume]) -> Iterator[None]:
+    def keep_stopped(self, instance: Resident | None, volumes: Sequence[StoredVolume]) -> Iterator[None]:
         """Keep the instance that has these volumes stopped during the block. Does nothing if `instance` is None.
 
         It first waits for the instance that was stopped before. If that does not become ready, it raises
@@ -165,7 +167,7 @@ class Pauses:
                 context.events.say(f"Stopping {instance.app} on {host}")
                 context.record_change(f"{instance.id} stopped and started", host)
 
-            with residents.held(instance.id, context.action) as held:
+            with residents.keep_stopped(instance.id, context.action) as held:
                 if held.site != instance.site:
                     raise MesosctlError(f"the volumes of {instance.app} have just moved", fix="run this again")
                 for volume in volumes:

@@ -61,8 +61,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     def plan(self, context: ClusterReader) -> VolumeRestoration:
         """Find the entry and the volume that gets its data. If there is no such volume yet, plan a claim."""
         _require_trash(context.cluster)
-        holdings = measured_holdings(context)
-        entry = self._entry(holdings)
+        holdings = measure_holdings(context)
+        entry = self._find_entry(holdings)
 
         live = [volume for agent in holdings for volume in agent.volumes]
         by_id = [volume for volume in live if volume.id == (self.to or entry.id)]
@@ -75,8 +75,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
 
         candidates = by_id or [volume for volume in live if app and volume.app == app]
         if self.next_volume or not candidates:
-            return self._claim(entry, app, holdings)
-        volume = self._volume(entry, candidates)
+            return self._plan_claim(entry, app, holdings)
+        volume = self._choose_volume(entry, candidates)
         self._refuse_harm(entry, volume)
         return VolumeRestoration(question=f"Restore {entry.entry}?", entry=entry, volume=volume, app=app)
 
@@ -91,9 +91,9 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         context.record_change(f"{entry.id} restored into {target}", entry.host)
         return Outcome()
 
-    def _entry(self, holdings: Sequence[Holdings]) -> StoredVolume:
+    def _find_entry(self, holdings: Sequence[Holdings]) -> StoredVolume:
         """Return the entry that `name` refers to. Raises RefusedError if there are several."""
-        entries = entries_named(self.name, holdings)
+        entries = find_trash_entries(self.name, holdings)
         if len(entries) > 1:
             choices = ", ".join(f"{entry.entry} ({entry.container_path} on {entry.host})" for entry in entries)
             raise RefusedError(
@@ -101,7 +101,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             )
         return entries[0]
 
-    def _claim(self, entry: StoredVolume, app: str, holdings: Sequence[Holdings]) -> VolumeRestoration:
+    def _plan_claim(self, entry: StoredVolume, app: str, holdings: Sequence[Holdings]) -> VolumeRestoration:
         """Plan to give the entry's data to a volume that will be created later.
 
         Marathon gives each volume a new id, so the claim is the prefix `APP#NAME#`. Another framework is expected to
@@ -127,7 +127,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             unclaimed=[other for other in others if (other.host, other.disk) == (entry.host, entry.disk)],
         )
 
-    def _volume(self, entry: StoredVolume, candidates: Sequence[StoredVolume]) -> StoredVolume:
+    def _choose_volume(self, entry: StoredVolume, candidates: Sequence[StoredVolume]) -> StoredVolume:
         """Return the candidate on the entry's disk, preferring those with the entry's volume name.
 
         Raises RefusedError if there are several, or none, because an agent cannot restore data to another disk.
@@ -190,9 +190,9 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
 
     def plan(self, context: ClusterReader) -> PurgePlan:
         _require_trash(context.cluster)
-        holdings = measured_holdings(context)
+        holdings = measure_holdings(context)
         if self.names:
-            entries = list(dict.fromkeys(entry for name in self.names for entry in entries_named(name, holdings)))
+            entries = list(dict.fromkeys(entry for name in self.names for entry in find_trash_entries(name, holdings)))
         else:
             require_reports(holdings)
             entries = [entry for agent in holdings for entry in agent.trash]
@@ -215,7 +215,7 @@ def _require_trash(cluster: Cluster) -> None:
         )
 
 
-def entries_named(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]:
+def find_trash_entries(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]:
     """Return the trash entry with this id, or else all entries of the app or the persistence id with this name.
 
     Raises MesosctlError if there is none.
@@ -235,7 +235,7 @@ def entries_named(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]
     raise MesosctlError(f"the trash has no entry {name}, and no volume of an app {absolute(name)}", fix=fix)
 
 
-def measured_holdings(context: ClusterReader) -> list[Holdings]:
+def measure_holdings(context: ClusterReader) -> list[Holdings]:
     """Return the tasks, volumes and trash of each selected agent, with the disk space that they use."""
     with context.apis() as apis:
         return apis.trash().holdings([host for host in context.limit.hosts if host.has(Role.AGENT)], measure=True)

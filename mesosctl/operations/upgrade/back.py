@@ -19,7 +19,7 @@ from mesosctl.operations.access.users import STEP as USERS_STEP
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, plan_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.dependents import listing
-from mesosctl.operations.parts.services import stop_step
+from mesosctl.operations.parts.services import make_stop_step
 from mesosctl.operations.upgrade import canary, new_fields
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.support.text import host_list
@@ -52,8 +52,8 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         undone.
         """
         with context.open_run() as run:
-            former = upgrade.former(run)
-        before, status_report = canary.statuses(context)
+            former = upgrade.gather_former_version(run)
+        before, status_report = canary.gather_statuses(context)
         if not former.releases:
             if status_report.failed:  # a host that did not answer may be the one that was upgraded
                 return RollbackPlan(pending=False, report=status_report, former=former)
@@ -65,11 +65,14 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         upgrade.refuse_rollback(former)
         hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in before]
         cluster = context.cluster
-        steps = _steps(cluster, former, before)
+        steps = _build_steps(cluster, former, before)
         plan = plan_steps(context.on(*hosts), steps, f"Roll back {context.cluster.name}?")
 
-        losses = [*_lost_settings(cluster, former.lacks), *_undone_credentials(former.changed_principals)]
-        losses_of_apps, affected_ids = _lost_by_apps(context, former.lacks)
+        losses = [
+            *_warn_of_lost_settings(cluster, former.lacks),
+            *_warn_of_reverted_credentials(former.changed_principals),
+        ]
+        losses_of_apps, affected_ids = _find_app_losses(context, former.lacks)
         losses += losses_of_apps
         return RollbackPlan(
             **plan.fields(), former=former, hosts=hosts, before=before, losses=losses, named=affected_ids
@@ -82,44 +85,44 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         return Outcome(report=context.on(*plan.hosts).apply_steps(plan.steps, diff=context.diff, release_locks=True))
 
 
-def _lost_components(cluster: Cluster, lacks: Collection[str]) -> list[Component]:
+def _find_lost_components(cluster: Cluster, lacks: Collection[str]) -> list[Component]:
     """Return the components that the cluster runs and the previous version does not have."""
     return [component for component in COMPONENTS if component.role in lacks and cluster.with_role(component.role)]
 
 
-def _steps(cluster: Cluster, former: upgrade.Former, statuses: Mapping[str, HostStatus]) -> list[Step]:
+def _build_steps(cluster: Cluster, former: upgrade.Former, statuses: Mapping[str, HostStatus]) -> list[Step]:
     """Return the steps that first stop the components which the previous version lacks, and then roll back the rest."""
-    lost = _lost_components(cluster, former.lacks)
+    lost = _find_lost_components(cluster, former.lacks)
     lost_services = {component.service for component in lost}
-    running = upgrade.meant_to_run(list(statuses.values()))
+    running = upgrade.find_services_meant_to_run(list(statuses.values()))
     remaining = {name: services - lost_services for name, services in running.items()}
 
     steps = upgrade.rollback_steps(remaining, former.packages)
     # Apply the current users again, because the restored files may contain a user who has been removed since.
     if cluster.users and "users" not in former.lacks:
         steps.insert(1, USERS_STEP)
-    return [*map(stop_step, reversed(lost)), *steps]
+    return [*map(make_stop_step, reversed(lost)), *steps]
 
 
-def _lost_by_apps(context: ClusterReader, lacks: Collection[str]) -> tuple[list[str], set[str]]:
+def _find_app_losses(context: ClusterReader, lacks: Collection[str]) -> tuple[list[str], set[str]]:
     """Return warnings about apps, pods and jobs that use what the previous version lacks, and the ids of those."""
     cluster = context.cluster
     if not (new_fields.could_lose(lacks) and cluster.with_role(Role.MARATHON)):
         return [], set()
-    apps = listing.as_surveyed(context, without=(), with_jobs=True)
+    apps = listing.fetch_from_running(context, without=(), with_jobs=True)
     # Only warn, because a rollback must also work while Marathon is down.
     if not apps:
         return ["cannot check whether apps and jobs use what the previous version lacks"], set()
 
     keeps_names = Role.NAMES not in lacks and bool(cluster.with_role(Role.NAMES))
-    casualties = new_fields.casualties(apps, lacks, keeps_names=keeps_names)
+    casualties = new_fields.find_casualties(apps, lacks, keeps_names=keeps_names)
     losses = [str(group) for group in casualties]
     if "moves" in lacks or "resizing" in lacks:
-        losses += _unfinished_volume_changes(context, lacks)
+        losses += _warn_of_unfinished_volume_changes(context, lacks)
     return losses, {id for group in casualties for id in group.ids}
 
 
-def _unfinished_volume_changes(context: ClusterReader, lacks: Collection[str]) -> list[str]:
+def _warn_of_unfinished_volume_changes(context: ClusterReader, lacks: Collection[str]) -> list[str]:
     """Return warnings about volumes that are being moved or resized, which the previous version could not finish."""
     try:
         with context.apis() as apis:
@@ -129,18 +132,18 @@ def _unfinished_volume_changes(context: ClusterReader, lacks: Collection[str]) -
         return []
     except MesosctlError as error:
         return [f"cannot check whether volumes are being moved, filled or enlarged: {error.what}"]
-    return list(map(str, new_fields.unfinished_changes(residents, lacks)))
+    return list(map(str, new_fields.find_unfinished_changes(residents, lacks)))
 
 
-def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
+def _warn_of_lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
     """Yield a warning for each setting of the inventory that the previous version does not support."""
     if "users" in lacks:
-        yield from _lost_accounts(cluster)
-    for component in _lost_components(cluster, lacks):
+        yield from _warn_of_lost_accounts(cluster)
+    for component in _find_lost_components(cluster, lacks):
         yield component.rollback_loss(cluster)
 
     if "ingress_policy" in lacks and "ingress" not in lacks and cluster.with_role(Role.INGRESS):
-        yield from _lost_policy(cluster.settings(Ingress))
+        yield from _warn_of_lost_ingress_policy(cluster.settings(Ingress))
     if "alerts" in lacks and cluster.settings(Monitoring).alerts.has_receivers:
         yield (
             "the previous version has no monitoring.alerts: its receivers may get no more alerts; remove that key "
@@ -161,12 +164,14 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
         )
     if "cpu_weights" in lacks:
         limits = cluster.tasks
-        yield from _without_effect({"tasks.enforce_cpus": limits.enforce_cpus, "tasks.limit_swap": limits.limit_swap})
+        yield from _warn_of_ignored_keys(
+            {"tasks.enforce_cpus": limits.enforce_cpus, "tasks.limit_swap": limits.limit_swap}
+        )
     if "limits" in lacks:
-        yield from _lost_protections(cluster)
+        yield from _warn_of_lost_protections(cluster)
 
 
-def _undone_credentials(principals: Collection[str]) -> Iterator[str]:
+def _warn_of_reverted_credentials(principals: Collection[str]) -> Iterator[str]:
     """Yield a warning that the rollback reverts the credentials of these principals, which changed after the
     upgrade.
     """
@@ -179,7 +184,7 @@ def _undone_credentials(principals: Collection[str]) -> Iterator[str]:
         )
 
 
-def _lost_policy(ingress: Ingress) -> Iterator[str]:
+def _warn_of_lost_ingress_policy(ingress: Ingress) -> Iterator[str]:
     """Yield warnings about the ingress settings in use, for a version without the feature `ingress_policy`."""
     if ingress.private_ports:
         yield "the previous version lacks ingress.private_ports: the service ports that it closes will be public again"
@@ -189,10 +194,10 @@ def _lost_policy(ingress: Ingress) -> Iterator[str]:
         "ingress.strict_paths": ingress.strict_paths,
         "ingress.cookie_per_app": ingress.cookie_per_app,
     }
-    yield from _without_effect(in_use)
+    yield from _warn_of_ignored_keys(in_use)
 
 
-def _lost_accounts(cluster: Cluster) -> Iterator[str]:
+def _warn_of_lost_accounts(cluster: Cluster) -> Iterator[str]:
     """Yield warnings about users, registry logins and the tasks' account, for a version without the feature `users`."""
     if names := [user.name for user in cluster.users if user.is_active]:
         yield (
@@ -206,7 +211,7 @@ def _lost_accounts(cluster: Cluster) -> Iterator[str]:
         yield f"the previous version has no hardening.task_user: new tasks will run as root instead of {user}"
 
 
-def _lost_protections(cluster: Cluster) -> Iterator[str]:
+def _warn_of_lost_protections(cluster: Cluster) -> Iterator[str]:
     """Yield a warning about the hardening and the limits in use, for a version without the feature `limits`."""
     in_use = {
         "hardening.no_new_privileges": cluster.hardening.no_new_privileges,
@@ -217,10 +222,10 @@ def _lost_protections(cluster: Cluster) -> Iterator[str]:
         "marathon.limits": cluster.marathon.limits,
         "mesos.master.limits": cluster.mesos.master.limits,
     }
-    yield from _without_effect(in_use)
+    yield from _warn_of_ignored_keys(in_use)
 
 
-def _without_effect(in_use: Mapping[str, object]) -> Iterator[str]:
+def _warn_of_ignored_keys(in_use: Mapping[str, object]) -> Iterator[str]:
     """Yield one warning that lists the inventory keys whose value in `in_use` is set, if there are any."""
     if keys := [key for key, value in in_use.items() if value]:
         yield f"the previous version lacks {', '.join(keys)}: they will have no effect until the next upgrade"

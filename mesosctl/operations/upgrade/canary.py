@@ -41,10 +41,10 @@ class Upgraded(Outcome):
     canary_failure: CanaryFailure | None = None
 
 
-def statuses(context: ClusterReader) -> tuple[dict[str, HostStatus], Report]:
+def gather_statuses(context: ClusterReader) -> tuple[dict[str, HostStatus], Report]:
     """Return the status of each selected host that answers, by name, and the report of the run that asked them."""
     with context.open_run() as run:
-        cluster = status.gather(run)
+        cluster = status.gather_status(run)
     return {host.host: host for host in cluster.hosts if run.is_alive(host.host)}, run.report
 
 
@@ -64,7 +64,7 @@ def roll_out(
     report = None
     if canaries:
         report = context.on(*canaries).apply_steps(steps, diff=context.diff)
-        _judge(context, report, before, canaries)
+        _check_recovery(context, report, before, canaries)
         if report.interrupted:
             return Upgraded(report=report)
         if report.failed:
@@ -72,7 +72,7 @@ def roll_out(
 
     if not report or len(canaries) < len(context.limit.hosts):
         rest = context.apply_steps(steps, diff=context.diff)
-        report = with_canaries(rest, report) if report else rest
+        report = merge_canary_report(rest, report) if report else rest
 
     if not report.failed:
         with context.open_writing_run(release_locks=True) as run:
@@ -89,7 +89,7 @@ def finalize_earlier(context: ClusterWriter) -> None:
         raise KeyboardInterrupt
 
 
-def with_canaries(report: Report, canary_report: Report) -> Report:
+def merge_canary_report(report: Report, canary_report: Report) -> Report:
     """Return the report of the run on all hosts, with the canaries' results taken from their own run, `canary_report`.
 
     In the later run, the canaries had nothing left to change.
@@ -99,7 +99,9 @@ def with_canaries(report: Report, canary_report: Report) -> Report:
     return replace(report, hosts=hosts, seconds=canary_report.seconds + report.seconds)
 
 
-def _judge(context: ClusterReader, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> None:
+def _check_recovery(
+    context: ClusterReader, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]
+) -> None:
     """Wait for the canaries' services to work again, and mark a canary as failed in the report if they do not.
 
     Only services that worked before the upgrade count. Nothing is checked if the report has a failure already.
@@ -107,10 +109,10 @@ def _judge(context: ClusterReader, report: Report, before: Mapping[str, HostStat
     broken: dict[str, Sequence[str]] = {}
 
     def have_recovered() -> bool:
-        after, _ = statuses(context)
+        after, _ = gather_statuses(context)
         for host in canaries:
             current = after.get(host.name) or HostStatus(host=host.name)
-            broken[host.name] = upgrade.not_working(before[host.name], current)
+            broken[host.name] = upgrade.find_broken_services(before[host.name], current)
         return not any(broken.values())
 
     if report.failed or wait_until(have_recovered, timeout=SETTLE, interval=1):
@@ -127,8 +129,8 @@ def _roll_back(context: ClusterWriter, before: Mapping[str, HostStatus], canarie
     context.events.say(f"\nThe upgrade of {host_list(names, 60)} failed; rolling back to the previous version")
 
     with context.open_run() as run:
-        former = upgrade.former(run)
-    steps = upgrade.rollback_steps(upgrade.meant_to_run(list(before.values())), former.packages)
+        former = upgrade.gather_former_version(run)
+    steps = upgrade.rollback_steps(upgrade.find_services_meant_to_run(list(before.values())), former.packages)
     restored = replace(context, action="rollback").on(*canaries).apply_steps(steps)
 
     return CanaryFailure(

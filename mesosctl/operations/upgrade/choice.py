@@ -14,14 +14,14 @@ from mesosctl import __version__
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import MesosPackages, MesosTarball
-from mesosctl.operations.upgrade.package_versions import PackageVersion, Versions, named
+from mesosctl.operations.upgrade.package_versions import PackageVersion, Versions, split_package_version
 from mesosctl.support.text import host_list
 from mesosctl.tasks.zookeeper.package import PACKAGE, PINNED_VERSION
 
 MESOS, ZOOKEEPER = "mesos", "zookeeper"
 
 
-def chosen(cluster: Cluster, words: Sequence[str]) -> dict[str, str]:
+def parse_target_versions(cluster: Cluster, words: Sequence[str]) -> dict[str, str]:
     """Parse the values of `--to`, and return the version to get from package repositories for each part.
 
     A value is `VERSION` (of Mesos), `mesos=VERSION` or `zookeeper=VERSION`. A part whose version is fixed elsewhere is
@@ -36,13 +36,13 @@ def chosen(cluster: Cluster, words: Sequence[str]) -> dict[str, str]:
             )
         versions[part or MESOS] = version
 
-    if MESOS in versions and not _chooses_mesos(cluster, versions[MESOS]):
+    if MESOS in versions and not _needs_mesos_from_repository(cluster, versions[MESOS]):
         del versions[MESOS]
 
     tarball = cluster.zookeeper.tarball
     if ZOOKEEPER in versions and tarball:
         name = tarball.location.rpartition("/")[2]
-        if not names(name, versions[ZOOKEEPER]):
+        if not contains_version(name, versions[ZOOKEEPER]):
             raise UsageError(
                 f"the inventory specifies {name}, not ZooKeeper {versions[ZOOKEEPER]}",
                 fix="set zookeeper.tarball to the location and SHA-256 of the version that you want",
@@ -51,7 +51,7 @@ def chosen(cluster: Cluster, words: Sequence[str]) -> dict[str, str]:
     return versions
 
 
-def _chooses_mesos(cluster: Cluster, version: str) -> bool:
+def _needs_mesos_from_repository(cluster: Cluster, version: str) -> bool:
     """Return whether this version of Mesos has to be chosen from the package repositories.
 
     Return False if the inventory or mesosctl itself already fixes that version. Raises UsageError if it fixes another
@@ -67,8 +67,12 @@ def _chooses_mesos(cluster: Cluster, version: str) -> bool:
         return False
 
     if isinstance(source, MesosPackages):
-        pinned = [word for word in source.packages if any(named(word, manager)[1] for manager in ("apt", "dnf"))]
-        if pinned and not any(names(word, version) for word in pinned):
+        pinned = [
+            word
+            for word in source.packages
+            if any(split_package_version(word, manager)[1] for manager in ("apt", "dnf"))
+        ]
+        if pinned and not any(contains_version(word, version) for word in pinned):
             raise UsageError(
                 f"the inventory specifies {', '.join(pinned)}, not version {version}",
                 fix="set that version in distribution.packages, or remove it there, so that --to applies",
@@ -80,7 +84,7 @@ def _chooses_mesos(cluster: Cluster, version: str) -> bool:
             "mesosctl does not install Mesos on these hosts (distribution: preinstalled)",
             fix="install that version there yourself, then run `mesosctl restart mesos-master` and `mesos-agent`",
         )
-    if not names(source.version, version):
+    if not contains_version(source.version, version):
         raise UsageError(
             f"the inventory specifies {source.version}, not version {version}",
             fix="set distribution.tarball and distribution.sha256 to those of the version that you want",
@@ -88,12 +92,12 @@ def _chooses_mesos(cluster: Cluster, version: str) -> bool:
     return False
 
 
-def names(text: str, version: str) -> bool:
+def contains_version(text: str, version: str) -> bool:
     """Return whether a text contains this version, or a more specific one: `mesos-1.11.0-el9` has 1.11, but not 1.1."""
     return bool(re.search(rf"(?<![\d.]){re.escape(version)}(?!\d)", text))
 
 
-def refuse(packages: Versions, requested: Mapping[str, str]) -> None:
+def refuse_unavailable(packages: Versions, requested: Mapping[str, str]) -> None:
     """Raise RefusedError if a requested version is not available, or if installing it would change other packages."""
     for part, version in requested.items():
         _refuse_unless_offered(packages, part, version)
@@ -107,7 +111,7 @@ def refuse(packages: Versions, requested: Mapping[str, str]) -> None:
             )
 
 
-def notes(packages: Versions) -> dict[str, list[str]]:
+def collect_warnings(packages: Versions) -> dict[str, list[str]]:
     """Return the warnings to show before the operator confirms, each with the names of the hosts that it concerns."""
     grouped: dict[str, list[str]] = {}
     for name, host in packages.items():
@@ -126,7 +130,8 @@ def notes(packages: Versions) -> dict[str, list[str]]:
 def _refuse_unless_offered(packages: Versions, part: str, version: str) -> None:
     """Raise RefusedError unless every host that gets this part from a package can get the requested version."""
     part_packages = {
-        name: [package for package in host.versions if _part(package) == part] for name, host in packages.items()
+        name: [package for package in host.versions if _part_of_package(package) == part]
+        for name, host in packages.items()
     }
     by_host = {name: versions for name, versions in part_packages.items() if versions}
     if not by_host and (part, version) == (ZOOKEEPER, PINNED_VERSION):
@@ -144,5 +149,5 @@ def _refuse_unless_offered(packages: Versions, part: str, version: str) -> None:
     )
 
 
-def _part(package: PackageVersion) -> str:
+def _part_of_package(package: PackageVersion) -> str:
     return ZOOKEEPER if package.name == PACKAGE else MESOS

@@ -14,7 +14,7 @@ LIST = "shared/features.txt"
 """The path of the list within the package `mesosctl`."""
 
 
-def names() -> list[str]:
+def list_names() -> list[str]:
     """Return the names of this release's features."""
     lines = importlib.resources.files("mesosctl").joinpath(LIST).read_text().splitlines()
     return [line.split()[0] for line in lines if line.strip() and not line.startswith("#")]
@@ -25,5 +25,5 @@ def script_variables() -> dict[str, str]:
 
     Each feature is given as `NAME:MODULE`. The module identifies the feature in old releases that have no list.
     """
-    words = [f"{name}:{FEATURE_MODULES.get(name, '')}" for name in names()]
+    words = [f"{name}:{FEATURE_MODULES.get(name, '')}" for name in list_names()]
     return {"feature_list": LIST, "features": " ".join(words)}

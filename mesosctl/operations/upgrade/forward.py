@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from mesosctl.engine.failure_causes import advised_for
+from mesosctl.engine.failure_causes import adapt_fix_to_command
 from mesosctl.inspection import unfinished_upgrade
 from mesosctl.model import Host
 from mesosctl.model.report import Report, Status
@@ -22,7 +22,7 @@ from mesosctl.operations.refusals import refuse
 from mesosctl.operations.upgrade import canary, choice, package_versions
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.tasks import identity
-from mesosctl.tasks.mesos.releases import outdated
+from mesosctl.tasks.mesos.releases import remove_outdated_releases
 from mesosctl.tasks.status import HostStatus
 
 
@@ -54,21 +54,21 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         Raises RefusedError if an earlier `upgrade` is neither finalized nor rolled back. One that `bootstrap` made is
         finalized automatically.
         """
-        packages = self._packages(context)
-        before, _ = canary.statuses(context)
+        packages = self._resolve_packages(context)
+        before, _ = canary.gather_statuses(context)
         steps = upgrade.upgrade_steps(packages)
         report = context.dry_run_steps(steps, diff=context.diff)
 
-        notes = choice.notes(packages)
+        notes = choice.collect_warnings(packages)
         for note, names in notes.items():
             for name in names:
                 report.hosts[name].notes.append(note)
 
-        due = set() if report.interrupted else _due(report)
+        due = set() if report.interrupted else _find_hosts_to_upgrade(report)
         finalizes_earlier = False
         if due and any(host.former_version for host in before.values()):
             with context.open_run() as run:
-                former = upgrade.former(run)
+                former = upgrade.gather_former_version(run)
             upgrade.refuse_unfinalized(former, due)
             finalizes_earlier = former.blocks(due)
 
@@ -80,7 +80,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
             report=report,
             before=before,
             packages=packages,
-            canaries=upgrade.canaries([host for host in context.limit.hosts if host.name in due], before),
+            canaries=upgrade.choose_canaries([host for host in context.limit.hosts if host.name in due], before),
             notes=notes,
             finalizes_earlier=finalizes_earlier,
         )
@@ -91,10 +91,10 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         outcome = canary.roll_out(context, plan.before, plan.canaries, plan.steps)
         for host in outcome.report.hosts.values():
             if host.failure:
-                host.failure = advised_for("upgrade", host.failure)
+                host.failure = adapt_fix_to_command("upgrade", host.failure)
         return outcome
 
-    def _packages(self, context: ClusterReader) -> package_versions.Versions:
+    def _resolve_packages(self, context: ClusterReader) -> package_versions.Versions:
         """Return the installed and the new version of each host's OS packages.
 
         Raises RefusedError if the inventory changes more than versions, or if a chosen version cannot be installed.
@@ -106,8 +106,10 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
             # An offline bundle has only the packages that are missing, and no newer ones, so there is nothing to look
             # up.
             if not context.source:
-                packages = package_versions.look(run, package_versions.wanted(run, self.chosen))
-        choice.refuse(packages, self.chosen)
+                packages = package_versions.query_hosts(
+                    run, package_versions.choose_requested_versions(run, self.chosen)
+                )
+        choice.refuse_unavailable(packages, self.chosen)
         return packages
 
 
@@ -127,12 +129,16 @@ class Finalize(Operation[FinalizePlan, Outcome]):
     action = "finalize"
 
     def plan(self, context: ClusterReader) -> FinalizePlan:
-        hosts, status_report = canary.statuses(context)
+        hosts, status_report = canary.gather_statuses(context)
         if not any(host.former_version for host in hosts.values()):
             return FinalizePlan(pending=False, report=status_report)
 
-        refuse(unfinished_upgrade.problems(list(hosts.values())))
-        steps = [*agent_logins.ending_shared(context), upgrade.lock_out_step(), *upgrade.finalize_steps()]
+        refuse(unfinished_upgrade.find_problems(list(hosts.values())))
+        steps = [
+            *agent_logins.make_steps_to_end_shared_login(context),
+            upgrade.lock_out_step(),
+            *upgrade.finalize_steps(),
+        ]
         plan = plan_steps(context, steps, f"Finalize the upgrade of {context.cluster.name}?")
         return FinalizePlan(**plan.fields(), upgraded=list(hosts.values()))
 
@@ -140,12 +146,12 @@ class Finalize(Operation[FinalizePlan, Outcome]):
         return Outcome(report=context.apply_steps(plan.steps, release_locks=True))
 
 
-def _due(plan: Report) -> set[str]:
+def _find_hosts_to_upgrade(plan: Report) -> set[str]:
     """Return the hosts that an upgrade would really change, according to the report of its dry run.
 
     Bookkeeping does not count: keeping files for a rollback, the host's identity, and deleting old releases.
     """
-    bookkeeping = (outdated().name, identity.RESOURCE)
+    bookkeeping = (remove_outdated_releases().name, identity.RESOURCE)
     due: set[str] = set()
     for name, host in plan.hosts.items():
         for stage in host.stages:

@@ -25,7 +25,7 @@ from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper import tls
 from mesosctl.tasks.zookeeper.package import HOME as ZOOKEEPER
-from mesosctl.tasks.zookeeper.package import release as zookeeper_release
+from mesosctl.tasks.zookeeper.package import choose_tarball as zookeeper_release
 
 RELEASES = {CURRENT: f"link {CURRENT}", MARATHON_RELEASE: f"link {MARATHON_RELEASE}", ZOOKEEPER: f"archive {ZOOKEEPER}"}
 """The paths of the releases that services run from, each with the name of the resource that replaces the release."""
@@ -66,7 +66,7 @@ def is_possible(context: ClusterReader) -> bool:
     from mesosctl.distribution import bundled
 
     try:
-        cluster = bundled.ensure(context.cluster, facts)
+        cluster = bundled.attach_bundles(context.cluster, facts)
     except MesosctlError:
         # The run will report this error, after the safety checks, which may explain it.
         return False
@@ -77,7 +77,7 @@ def is_possible(context: ClusterReader) -> bool:
     return not installed <= declared
 
 
-def planned(context: ClusterReader, dry_run: Report, *, use_canary: bool) -> ImplicitUpgrade | None:
+def plan_upgrade(context: ClusterReader, dry_run: Report, *, use_canary: bool) -> ImplicitUpgrade | None:
     """Return the plan for the upgrade within a bootstrap, or None if the bootstrap's dry run replaces no release."""
     pending = {(name, result.resource) for name, result in dry_run.results() if result.status is Status.PENDING}
     due: list[Host] = []
@@ -89,38 +89,38 @@ def planned(context: ClusterReader, dry_run: Report, *, use_canary: bool) -> Imp
     if not due:
         return None
 
-    before, _ = canary.statuses(context)
+    before, _ = canary.gather_statuses(context)
     with context.open_run() as run:
-        former = upgrade.former(run)
+        former = upgrade.gather_former_version(run)
 
-    other_changes = _other_changes(context, pending)
-    why_not = _why_no_canary(context, other_changes) if use_canary else "--no-canary is given"
+    other_changes = _describe_other_changes(context, pending)
+    why_not = _explain_missing_canary(context, other_changes) if use_canary else "--no-canary is given"
     return ImplicitUpgrade(
         dry_run=dry_run,
         before=before,
-        canaries=[] if why_not else upgrade.canaries(due, before),
+        canaries=[] if why_not else upgrade.choose_canaries(due, before),
         why_no_canary=why_not,
         other_changes=other_changes,
         finalizes_earlier=former.blocks([host.name for host in due]),
     )
 
 
-def _other_changes(context: ClusterReader, pending: set[tuple[str, str]]) -> str:
+def _describe_other_changes(context: ClusterReader, pending: set[tuple[str, str]]) -> str:
     """Describe what the run changes besides versions that a canary or a rollback cannot cope with, or return "".
 
     `pending` has a pair of host name and resource for each change of the dry run.
     """
     cluster = context.cluster
-    if upgrade.beyond_versions(cluster, context.facts):
+    if upgrade.list_irreversible_changes(cluster, context.facts):
         return "roles, members, directories or what agents offer"
-    if tls.phases(tls.keep_current_phase(cluster, context.facts), context.facts) or any(
-        _changes_shared(context, host, pending) for host in context.limit.hosts
+    if tls.plan_phases(tls.keep_current_phase(cluster, context.facts), context.facts) or any(
+        _changes_shared_settings(context, host, pending) for host in context.limit.hosts
     ):
         return "addresses, ports, passwords or TLS, which all hosts must agree on"
     return ""
 
 
-def _why_no_canary(context: ClusterReader, other_changes: str) -> str:
+def _explain_missing_canary(context: ClusterReader, other_changes: str) -> str:
     """Return the reason why no canary can be used, or "" if one can.
 
     A canary has to work together with hosts that have not been changed yet.
@@ -136,7 +136,7 @@ def _why_no_canary(context: ClusterReader, other_changes: str) -> str:
     return ""
 
 
-def _changes_shared(context: ClusterReader, host: Host, pending: set[tuple[str, str]]) -> bool:
+def _changes_shared_settings(context: ClusterReader, host: Host, pending: set[tuple[str, str]]) -> bool:
     """Return whether the run changes a file or a flag on this host that all hosts must agree on."""
     cluster = context.cluster
     if host.name not in context.facts:

@@ -58,14 +58,14 @@ def could_lose(lacks: Collection[str]) -> bool:
     return any(feature.came_with in lacks for feature in _FEATURES.values())
 
 
-def casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -> list[Casualties]:
+def find_casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -> list[Casualties]:
     """Return the apps, pods and jobs that would be affected, grouped by the unsupported thing that they use.
 
     `keeps_names` says whether the cluster still serves DNS names after the rollback. Only then do long ids matter.
     """
     users: dict[str, list[str]] = {"job": [job["id"] for job in listing.jobs]}
     for spec in (*listing.apps, *(pod["spec"] for pod in listing.pods)):
-        for name in _features(spec):
+        for name in _detect_features(spec):
             users.setdefault(name, []).append(spec["id"])
         if keeps_names and is_shortened(spec["id"]):
             users.setdefault("long id", []).append(spec["id"])
@@ -74,7 +74,7 @@ def casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -
     return [Casualties(users[name], feature.loss) for name, feature in lacking.items() if users.get(name)]
 
 
-def unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) -> Iterator[Casualties]:
+def find_unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) -> Iterator[Casualties]:
     """Yield the apps that are in the middle of a change to their volumes which the previous version cannot finish."""
     moving = sorted({resident.app for resident in residents if resident.held_for or resident.move})
     if moving and "moves" in lacks:
@@ -89,7 +89,7 @@ def unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) ->
         yield Casualties(resizing, f"{loss}; first finish or cancel the deployment, or else run mesosctl app restart")
 
 
-def _features(spec: Json) -> Iterator[str]:
+def _detect_features(spec: Json) -> Iterator[str]:
     """Yield the keys of `_FEATURES` for the things that an app's or pod's definition uses."""
     if any(part.get("resourceLimits") for part in (spec, *spec.get("containers", ()))):
         yield "limits"

@@ -14,16 +14,16 @@ from dataclasses import dataclass, replace
 from mesosctl import tasks
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Packages, PackageVersions, Resource
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.templates.filters import sh
 
-SOFTWARE = replace(tasks.stage("packages"), components=("java", "zookeeper_package", "mesos_package"))
+SOFTWARE = replace(tasks.get_stage("packages"), components=("java", "zookeeper_package", "mesos_package"))
 """The part of the stage `packages` that installs the programs that services run from."""
 CLUSTER_SOFTWARE = replace(SOFTWARE, components=("zookeeper_package", "mesos_package"))
 """Like `SOFTWARE` but without Java, which counts as a part of the operating system."""
@@ -69,7 +69,7 @@ Versions = Mapping[str, HostPackages]
 """The packages of each host, by host name."""
 
 
-def named(word: str, manager: str) -> tuple[str, str]:
+def split_package_version(word: str, manager: str) -> tuple[str, str]:
     """Split a package from the inventory into its name and its version, which is "" if it has none.
 
     The syntax depends on the package manager: `mesos=1.11.0-2` for apt, and otherwise `mesos-1.11.0-2.el9`.
@@ -81,7 +81,7 @@ def named(word: str, manager: str) -> tuple[str, str]:
     return (match[1], match[2]) if match else (word, "")
 
 
-def services_of(
+def map_packages_to_services(
     cluster: Cluster, host: Host, facts: Facts, *, software: tasks.Stage = SOFTWARE
 ) -> dict[str, tuple[str, ...]]:
     """Return the services that run from each package of a host, keyed by the package as the inventory writes it."""
@@ -94,7 +94,7 @@ def services_of(
     return services
 
 
-def wanted(run: Run, chosen: Mapping[str, str]) -> dict[str, dict[str, str]]:
+def choose_requested_versions(run: Run, chosen: Mapping[str, str]) -> dict[str, dict[str, str]]:
     """Return the version to request for each package, by host and package name.
 
     That is the version in `chosen` for `mesos` or `zookeeper`, or else the one in the inventory, or else "" for the
@@ -105,28 +105,28 @@ def wanted(run: Run, chosen: Mapping[str, str]) -> dict[str, dict[str, str]]:
         facts = run.facts[host.name]
         if facts.offline or not facts.package_manager:
             continue
-        for word, services in services_of(run.cluster, host, facts).items():
-            name, version = named(word, facts.package_manager)
+        for word, services in map_packages_to_services(run.cluster, host, facts).items():
+            name, version = split_package_version(word, facts.package_manager)
             part = Role.ZOOKEEPER if services == ("zookeeper",) else "mesos"
             by_host.setdefault(host.name, {})[name] = chosen.get(part) or version
     return by_host
 
 
-def look(run: Run, requested: Mapping[str, Mapping[str, str]]) -> Versions:
+def query_hosts(run: Run, requested: Mapping[str, Mapping[str, str]]) -> Versions:
     """Ask each host which versions of some packages it has, and which its package sources offer.
 
     `requested` has the version to look for, by host and package name, with "" for the newest.
     """
     cluster = run.cluster
 
-    def body(host: Host) -> str:
+    def build_program(host: Host) -> str:
         words = " ".join(f"{name}={version}" for name, version in requested[host.name].items())
-        exports = "".join(f"export {name}={sh(value)}\n" for name, value in environment(cluster))
+        exports = "".join(f"export {name}={sh(value)}\n" for name, value in list_package_manager_variables(cluster))
         variables = {"manager": run.facts[host.name].package_manager, "wanted": words}
-        return exports + script("operations/upgrade/package_versions.sh", variables)
+        return exports + render_script("operations/upgrade/package_versions.sh", variables)
 
     hosts = [host for host in run.alive if requested.get(host.name)]
-    return {name: read(answer) for name, answer in ask(run, "package versions", body, hosts=hosts).items()}
+    return {name: read(answer) for name, answer in ask(run, "package versions", build_program, hosts=hosts).items()}
 
 
 def read(answer: PrintedValues) -> HostPackages:
@@ -140,13 +140,14 @@ def read(answer: PrintedValues) -> HostPackages:
     return HostPackages(versions=tuple(versions), besides=besides, unread=answer.first("unread"))
 
 
-def turn(stage: str, cluster: Cluster, host: Host, facts: Facts, versions: Versions) -> list[Resource]:
+def list_changes_in_stage(stage: str, cluster: Cluster, host: Host, facts: Facts, versions: Versions) -> list[Resource]:
     """Return the resource, in a list, that changes the versions of a host's packages in this stage, if any are due.
 
     A package is due in the stage of the first service that runs from it.
     """
     services = {
-        named(word, facts.package_manager)[0]: notified for word, notified in services_of(cluster, host, facts).items()
+        split_package_version(word, facts.package_manager)[0]: notified
+        for word, notified in map_packages_to_services(cluster, host, facts).items()
     }
     changing = [package for package in versions.get(host.name, HostPackages()).changes if package.name in services]
 
@@ -162,7 +163,7 @@ def turn(stage: str, cluster: Cluster, host: Host, facts: Facts, versions: Versi
         PackageVersions(
             versions=tuple((package.name, package.wanted) for package in due),
             manager=facts.package_manager,
-            proxy=environment(cluster),
+            proxy=list_package_manager_variables(cluster),
             notify=tuple(dict.fromkeys(service for package in due for service in services[package.name])),
         )
     ]

@@ -18,7 +18,7 @@ from functools import partial
 from mesosctl import tasks
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import ApplyingRun, Run
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
@@ -27,14 +27,20 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosKind
 from mesosctl.operations.agents import agent_changes
 from mesosctl.operations.upgrade import features
-from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
+from mesosctl.operations.upgrade.package_versions import (
+    SOFTWARE,
+    HostPackages,
+    Versions,
+    list_changes_in_stage,
+    query_hosts,
+)
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
 from mesosctl.tasks import Effect, Stage, components
 from mesosctl.tasks.common import former_version
-from mesosctl.tasks.mesos.package import CURRENT, bundled_release, links
+from mesosctl.tasks.mesos.package import CURRENT, bundled_release, link_programs
 from mesosctl.tasks.mesos.python import runs_mesos
-from mesosctl.tasks.mesos.releases import FORMER_LINK, outdated
+from mesosctl.tasks.mesos.releases import FORMER_LINK, remove_outdated_releases
 from mesosctl.tasks.monitoring.configuration import FOLDER as PROMETHEUS_FOLDER
 from mesosctl.tasks.monitoring.configuration import SERVICE as PROMETHEUS
 from mesosctl.tasks.record import edition
@@ -50,9 +56,9 @@ DISCARD = Stage("finish", "Copies of the previous version's files", ())
 LOCK_OUT = Stage("lock-out", "Protection against earlier releases of mesosctl", ())
 FORMAT = f"{STATE_DIR}/format"
 
-SERVICES = tuple(tasks.stage(name) for name in ("zookeeper", "masters", "names", "agents", "marathons", "ingress"))
+SERVICES = tuple(tasks.get_stage(name) for name in ("zookeeper", "masters", "names", "agents", "marathons", "ingress"))
 """The stages of the services that are upgraded, in the order in which they restart."""
-MONITORING = tasks.stage("monitoring")
+MONITORING = tasks.get_stage("monitoring")
 
 IMPLICIT = "bootstrap"
 """The content of the file that marks an upgrade as complete, if `bootstrap` has made the upgrade."""
@@ -71,18 +77,18 @@ def keep_step(versions: Versions) -> Step:
 
     It also records the installed version of each OS package that changes according to `versions`.
     """
-    stages = (SOFTWARE, tasks.stage("configure"), *SERVICES)
+    stages = (SOFTWARE, tasks.get_stage("configure"), *SERVICES)
 
     def keep(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         resources = [item for stage in stages for item in tasks.resources_of(stage, cluster, host, facts)]
-        resources += _files_of_prometheus(cluster, host, facts)
+        resources += _list_prometheus_files(cluster, host, facts)
         packages = {package.name: package.installed for package in versions.get(host.name, HostPackages()).changes}
-        return [former_version.keep(resources, facts, packages)] if host.roles else []
+        return [former_version.make_save_command(resources, facts, packages)] if host.roles else []
 
     return Step(KEEP, keep)
 
 
-def _files_of_prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_prometheus_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return Prometheus' configuration files on a host.
 
     A rollback restores them too, because the previous version may not know the credentials that the new files use.
@@ -107,15 +113,18 @@ def upgrade_steps(versions: Versions) -> list[Step]:
         # The settings of Mesos' start scripts refer to these SSH files. A rollback leaves them, because they work with
         # every version.
         ssh_files = ssh_client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
-        return [*ssh_files, *tasks.resources_of(tasks.stage("configure"), cluster, host, facts)]
+        return [*ssh_files, *tasks.resources_of(tasks.get_stage("configure"), cluster, host, facts)]
 
     def service(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        return [*turn(stage.name, cluster, host, facts, versions), *_patiently(stage, cluster, host, facts)]
+        return [
+            *list_changes_in_stage(stage.name, cluster, host, facts, versions),
+            *_list_with_long_timeout(stage, cluster, host, facts),
+        ]
 
     return [
         keep_step(versions),
         Step(SOFTWARE, software),
-        Step(tasks.stage("configure"), configuration),
+        Step(tasks.get_stage("configure"), configuration),
         *(Step(stage, partial(service, stage)) for stage in SERVICES),
     ]
 
@@ -127,19 +136,24 @@ def rollback_steps(running: Running, versions: Versions) -> list[Step]:
     """
 
     def back(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
-        return former_version.bring_back([component.service for component in components.of(host)])
+        return former_version.make_restore_commands(
+            [component.service for component in components.list_components(host)]
+        )
 
     def programs(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
-        return links(cluster, host, facts)
+        return link_programs(cluster, host, facts)
 
     def services(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
-        return [*turn(stage.name, cluster, host, facts, versions), *_services(stage, running, cluster, host, facts)]
+        return [
+            *list_changes_in_stage(stage.name, cluster, host, facts, versions),
+            *_list_rollback_services(stage, running, cluster, host, facts),
+        ]
 
     return [
         Step(BACK, back),
         Step(PROGRAMS, programs),
         *(Step(stage, partial(services, stage), Effect.START) for stage in SERVICES),
-        Step(MONITORING, partial(_prometheus, running), Effect.START),
+        Step(MONITORING, partial(_list_prometheus_service, running), Effect.START),
         *finalize_steps(),
     ]
 
@@ -148,7 +162,7 @@ def finalize_steps() -> list[Step]:
     """Return the steps that delete the files kept for a rollback, and the releases that only a rollback needed."""
 
     def discard(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        return [former_version.discard(), *([outdated()] if runs_mesos(host) else [])]
+        return [former_version.make_discard_command(), *([remove_outdated_releases()] if runs_mesos(host) else [])]
 
     return [Step(DISCARD, discard)]
 
@@ -162,27 +176,29 @@ def lock_out_step() -> Step:
     return Step(LOCK_OUT, lambda cluster, host, facts: [mark])
 
 
-def _patiently(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_with_long_timeout(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a stage's resources, with the timeout `PATIENCE` for each service."""
     declared = tasks.resources_of(stage, cluster, host, facts)
     return [replace(item, ready_timeout=PATIENCE) if isinstance(item, Service) else item for item in declared]
 
 
-def _services(stage: Stage, running: Running, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_rollback_services(
+    stage: Stage, running: Running, cluster: Cluster, host: Host, facts: Facts
+) -> list[Resource]:
     """Return the services of a stage for a rollback. Only those in `running` are started and have to become ready."""
-    declared = _patiently(stage, cluster, host, facts)
+    declared = _list_with_long_timeout(stage, cluster, host, facts)
     return [
         replace(item, start=item.name in running.get(host.name, ())) for item in declared if isinstance(item, Service)
     ]
 
 
-def _prometheus(running: Running, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_prometheus_service(running: Running, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return Prometheus' service for a rollback, in a list, if it is enabled on the host."""
-    services = _services(MONITORING, running, cluster, host, facts) if PROMETHEUS in facts.enabled else []
+    services = _list_rollback_services(MONITORING, running, cluster, host, facts) if PROMETHEUS in facts.enabled else []
     return [service for service in services if isinstance(service, Service) and service.name == PROMETHEUS]
 
 
-def meant_to_run(hosts: Sequence[HostStatus]) -> dict[str, frozenset[str]]:
+def find_services_meant_to_run(hosts: Sequence[HostStatus]) -> dict[str, frozenset[str]]:
     """Return the services that are installed and that no operator has stopped, by host name."""
     return {
         host.host: frozenset(service.name for service in host.services if service.state not in ("inactive", "missing"))
@@ -190,7 +206,7 @@ def meant_to_run(hosts: Sequence[HostStatus]) -> dict[str, frozenset[str]]:
     }
 
 
-def canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[Host]:
+def choose_canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[Host]:
     """Return the hosts to upgrade before all others: a small set that covers all roles.
 
     Each pick is the host with the most roles that are not covered yet. Ties go to a host that an interrupted upgrade
@@ -210,50 +226,52 @@ def canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[
     return chosen
 
 
-def not_working(before: HostStatus, after: HostStatus) -> list[str]:
+def find_broken_services(before: HostStatus, after: HostStatus) -> list[str]:
     """Return the names of a host's services that worked before, and do not work now."""
 
-    def working(status: HostStatus) -> list[str]:
+    def list_working(status: HostStatus) -> list[str]:
         active = {service.name for service in status.services if service.state == "active"}
         standings = {component.service: status.standings.get(component.role) for component in components.COMPONENTS}
         return [name for name in active if (standing := standings[name]) and standing.state.works]
 
-    still_working = working(after)
-    return sorted(name for name in working(before) if name not in still_working)
+    still_working = list_working(after)
+    return sorted(name for name in list_working(before) if name not in still_working)
 
 
-def beyond_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
+def list_irreversible_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     """Return a description of each pending change of the inventory that a rollback could not undo.
 
     These are ZooKeeper servers that join, leave or move their data, a new edition of the defaults, services that are
     not installed yet, and changes to what an agent offers.
     """
-    reasons = [f"{change.host} {'joins' if change.joins else 'leaves'}" for change in members.changes(cluster, facts)]
+    reasons = [
+        f"{change.host} {'joins' if change.joins else 'leaves'}" for change in members.plan_changes(cluster, facts)
+    ]
     if edition.is_raised(cluster, facts):
         reasons.append(f"the defaults change to edition {cluster.defaults}")
 
     for name, host_facts in facts.items():
         host = cluster.host(name)
-        move = place.move(cluster, host, host_facts)
+        move = place.build_move_command(cluster, host, host_facts)
         reasons += [f"{name}: {move.name}"] if move else []
 
         uninstalled = [
             component.service
-            for component in components.of(host)
+            for component in components.list_components(host)
             if component.stage in _STAGES and component.service not in host_facts.enabled
         ]
         reasons += [f"{name}: {', '.join(uninstalled)} not installed yet"] if uninstalled else []
 
         # Added resources count too, because their rollback would be a reduction. A grown disk does not count, because
         # the size of ZFS and Btrfs varies by itself.
-        agent_differences = agent_changes.differences(cluster, host, host_facts).all
+        agent_differences = agent_changes.compare_agent_flags(cluster, host, host_facts).all
         reasons += [f"{name}: {change}" for change in agent_differences if not change.is_grown_disk]
     return reasons
 
 
 def refuse_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     """Raise RefusedError if the inventory changes more than the version."""
-    if reasons := beyond_versions(cluster, facts):
+    if reasons := list_irreversible_changes(cluster, facts):
         raise RefusedError(
             "an upgrade changes versions only, but the inventory differs from the cluster in more than that; nothing "
             "was changed:\n" + "\n".join(f"  - {reason}" for reason in reasons),
@@ -296,10 +314,10 @@ class Former:
         return bool(self.obstacles) or any(name in due for name in self.complete)
 
 
-def former(run: Run) -> Former:
+def gather_former_version(run: Run) -> Former:
     """Ask the hosts of a run what they have kept of their previous version, and combine their answers."""
     run.gather()
-    program = script(
+    program = render_script(
         "operations/upgrade/rollback.sh",
         {
             "release": CURRENT,
@@ -320,8 +338,8 @@ def former(run: Run) -> Former:
     return Former(
         releases={name: answer.first("kept") for name, answer in answers.items() if answer.all("kept")},
         zookeepers={name: answer.first("zookeeper") for name, answer in answers.items() if answer.all("zookeeper")},
-        packages=look(run, {name: dict(answer.pairs("package")) for name, answer in answers.items()}),
-        obstacles=[f"{name}: {reason}" for name, answer in answers.items() for reason in _obstacles(answer)],
+        packages=query_hosts(run, {name: dict(answer.pairs("package")) for name, answer in answers.items()}),
+        obstacles=[f"{name}: {reason}" for name, answer in answers.items() for reason in _list_obstacles(answer)],
         complete=[name for name, answer in answers.items() if answer.all("complete")],
         implicit=[name for name, answer in answers.items() if answer.first("complete") == IMPLICIT],
         lacks=lacks,
@@ -335,7 +353,7 @@ def _loses_trash(cluster: Cluster, name: str, answer: PrintedValues) -> bool:
     return bool("trash" in answer.all("lacks") and cluster.volume_retention and cluster.host(name).has(Role.AGENT))
 
 
-def _obstacles(answer: PrintedValues) -> Iterator[str]:
+def _list_obstacles(answer: PrintedValues) -> Iterator[str]:
     """Yield the reasons why a host cannot return to the version that it has kept."""
     for path in answer.all("missing"):
         yield f"the previous release is no longer in {path}"

@@ -329,5 +329,5 @@ def _measure_file_systems(places: Iterable[Path]) -> dict[int, DiskSpace]:
     spaces = {}
     for place in places:
         with suppress(OSError):
-            spaces[os.stat(place).st_dev] = DiskSpace.of(place)
+            spaces[os.stat(place).st_dev] = DiskSpace.measure(place)
     return spaces

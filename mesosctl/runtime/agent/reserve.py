@@ -45,7 +45,7 @@ class Reserve:
             has_inodes = self._inodes.joinpath(str(INODES - 1)).exists()
             if has_inodes and self._path.exists() and self._path.stat().st_size >= SIZE:
                 return True
-            if DiskSpace.of(self._path.parent).is_full:
+            if DiskSpace.measure(self._path.parent).is_full:
                 return False
 
             with self._path.open("ab") as file:

@@ -277,7 +277,7 @@ class VolumeApi:
         """
         with suppress(OSError):
             if self._headroom and not has_own_disk and not path.is_mount():
-                space = DiskSpace.of(path)
+                space = DiskSpace.measure(path)
                 return {
                     "trash_room": space.room(self._headroom),
                     "young_trash_room": space.room_until_full() if is_young else None,

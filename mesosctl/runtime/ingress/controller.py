@@ -43,7 +43,7 @@ from mesosctl.runtime.ingress.reachability import TaskAddress
 from mesosctl.runtime.ingress.reporter import IngressReporter
 from mesosctl.runtime.ingress.settings import read_identity, read_settings
 from mesosctl.shared.marathon_model.answers.serving import REPORT_SECONDS
-from mesosctl.shared.marathon_model.deployment_groups import access_of, members
+from mesosctl.shared.marathon_model.deployment_groups import get_access_settings, resolve_members
 
 log = logging.getLogger(__name__)
 
@@ -212,12 +212,12 @@ class IngressController:
         if self._applied is None:
             return
 
-        routes = {backend_name(member.route): member.route for member in members(self._feed.routes)}
+        routes = {backend_name(member.route): member.route for member in resolve_members(self._feed.routes)}
         old_backends, new_backends = self._applied.backends, []
         for backend in old_backends:
             route = routes.get(backend.name, backend.route)
             slots = assign_slots(route, backend.slots)[: len(backend.slots)]
-            if access_of(route) != access_of(backend.route):
+            if get_access_settings(route) != get_access_settings(backend.route):
                 slots = tuple(slot if slot in backend.slots else None for slot in slots)
             new_backends.append(backend._replace(slots=slots))
 

@@ -21,7 +21,7 @@ from mesosctl.runtime.ingress.feed import FedRoutes
 from mesosctl.runtime.ingress.plan import ProxyPlan, WebPorts
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 from mesosctl.shared.marathon_model.answers.serving import RouteFault, UrlReason, route_key
-from mesosctl.shared.marathon_model.deployment_groups import GroupMember, members
+from mesosctl.shared.marathon_model.deployment_groups import GroupMember, resolve_members
 from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 _replace = msgspec.structs.replace
@@ -52,7 +52,7 @@ class Planner:
         facts, fed_routes = settings.facts, {(route.app, route.index): route for route in fed.routes}
 
         backends, served, faults = [], [], {}
-        for member in members(filter(facts.serves, fed.routes)):
+        for member in resolve_members(filter(facts.serves, fed.routes)):
             route = member.route
             servable, route_faults = self._find_servable_part(member, settings, listening)
             route_faults += _make_host_name_faults(route, port_troubles)

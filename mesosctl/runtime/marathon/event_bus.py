@@ -18,7 +18,16 @@ import msgspec
 from msgspec.structs import replace
 
 from mesosctl.runtime.http.pieces import map_in_turns
-from mesosctl.shared.marathon_model import App, Group, Pod, app_json, group_json, pod_json, run_specs, version_text
+from mesosctl.shared.marathon_model import (
+    App,
+    Group,
+    Pod,
+    app_json,
+    collect_run_specs,
+    format_version,
+    group_json,
+    pod_json,
+)
 
 log = logging.getLogger(__name__)
 Event = dict[str, Any]
@@ -113,7 +122,7 @@ class Bus:
 
     def publish_now(self, kind: str, **fields: Any) -> None:
         """Publish an event of type `kind` with these fields and the current time."""
-        self.publish({**fields, "eventType": kind, "timestamp": version_text(time.time())})
+        self.publish({**fields, "eventType": kind, "timestamp": format_version(time.time())})
 
     def subscribe(
         self, kinds: frozenset[str], *, light: bool, cut_off: Callable[[], None] = lambda: None
@@ -127,7 +136,7 @@ class Bus:
 
         Thousands of apps take a long time, so this lets other tasks run in between, which `publish` cannot do.
         """
-        specs = tuple(run_specs(root).values())
+        specs = tuple(collect_run_specs(root).values())
         encoded_specs = await map_in_turns(_encode_spec, specs)
         self._prepared = {id(spec): encoded for spec, encoded in zip(specs, encoded_specs, strict=True)}
 

@@ -14,7 +14,7 @@ import msgspec
 from mesosctl.runtime import needed_images
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.store.archive import Archive
-from mesosctl.shared.marathon_model import Pod, RunSpec, run_specs
+from mesosctl.shared.marathon_model import Pod, RunSpec, collect_run_specs
 
 
 class NeededImages:
@@ -36,7 +36,7 @@ class NeededImages:
             return None
 
         known = {}
-        for id, spec in run_specs(self._marathon.root).items():
+        for id, spec in collect_run_specs(self._marathon.root).items():
             if id in self._known and self._known[id][0] is spec:
                 known[id] = self._known[id]
             else:

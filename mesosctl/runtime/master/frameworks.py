@@ -245,9 +245,9 @@ class Frameworks:
     def _find_limit_problem(self) -> str | None:
         """Return an error message if one more framework would exceed the master's limit, or else None."""
         limits, count = self._state.options.limits, len(self._state.frameworks) + 1
-        if count <= limits.of(FRAMEWORKS):
+        if count <= limits.get_value(FRAMEWORKS):
             return None
-        return f"With this framework the master {limits.refusal(FRAMEWORKS, count)}"
+        return f"With this framework the master {limits.describe_excess(FRAMEWORKS, count)}"
 
     def _find_roles_problem(self, info: FrameworkInfo) -> str | None:
         """Return an error message if the access control lists forbid one of the framework's roles, or else None."""

@@ -19,7 +19,7 @@ from typing import NamedTuple, TypeVar
 import msgspec
 
 from mesosctl.shared.limits import ServerLimits
-from mesosctl.shared.marathon_model.apache_mesos import refused_secrets
+from mesosctl.shared.marathon_model.apache_mesos import find_refused_secrets
 from mesosctl.shared.marathon_model.app import App, EnvSecret
 from mesosctl.shared.marathon_model.errors import InvalidJson, ValidationError, Violation
 from mesosctl.shared.marathon_model.field_table import (
@@ -36,8 +36,8 @@ from mesosctl.shared.marathon_model.output import app_json, pod_json
 from mesosctl.shared.marathon_model.pod import Pod
 from mesosctl.shared.marathon_model.secrets import SECRETS_OFF, secret_violations
 from mesosctl.shared.marathon_model.stated_strategy import with_strategy_noted
-from mesosctl.shared.marathon_model.validation import validate
-from mesosctl.shared.marathon_model.validation_limits import excess
+from mesosctl.shared.marathon_model.validation import validate_app
+from mesosctl.shared.marathon_model.validation_limits import find_excess
 from mesosctl.shared.marathon_model.validation_pod import validate_pod
 
 Spec = TypeVar("Spec", App, Pod)
@@ -99,7 +99,7 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
     `raw` is the JSON, and `parse` turns it into an app or a pod. `old` is the stored definition that it would replace,
     if any. Raise InvalidJson if the JSON cannot be read, or ValidationError with everything that is wrong.
     """
-    refused = refusals(kind, raw, setup)
+    refused = find_refused_fields(kind, raw, setup)
     try:
         spec = parse()
     except (InvalidJson, ValidationError) as error:
@@ -110,51 +110,57 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
         other_violations = (violation for violation in error.violations if not violation.path.startswith(refused_paths))
         raise ValidationError(*refused, *other_violations) from None
 
-    if too_large := excess(spec, setup.limits, old):
+    if too_large := find_excess(spec, setup.limits, old):
         raise ValidationError(*too_large)  # Stop here, because the other checks take more than linear time.
 
-    refused += _impossible(spec, setup)
+    refused += _find_unworkable_values(spec, setup)
     if refused and old is not None:
-        refused = _new(refused, old, setup)
+        refused = _drop_tolerated(refused, old, setup)
 
     features = setup.features
-    invalid = validate_pod(spec, features=features) if isinstance(spec, Pod) else validate(spec, features=features)
+    invalid = validate_pod(spec, features=features) if isinstance(spec, Pod) else validate_app(spec, features=features)
     if invalid or refused:
         raise ValidationError(*invalid, *refused)
     return with_strategy_noted(spec, raw, old)
 
 
-def _new(violations: list[Violation], old: RunSpec, setup: Setup) -> list[Violation]:
+def _drop_tolerated(violations: list[Violation], old: RunSpec, setup: Setup) -> list[Violation]:
     """Return the violations without those that the stored definition `old` already has."""
-    stored = refusals("pod", pod_json(old), setup) if isinstance(old, Pod) else refusals("app", app_json(old), setup)
-    tolerated = {*stored, *_impossible(old, setup)}
+    stored = (
+        find_refused_fields("pod", pod_json(old), setup)
+        if isinstance(old, Pod)
+        else find_refused_fields("app", app_json(old), setup)
+    )
+    tolerated = {*stored, *_find_unworkable_values(old, setup)}
     return [violation for violation in violations if violation not in tolerated]
 
 
-def refusals(kind: Kind, raw: object, setup: Setup) -> list[Violation]:
+def find_refused_fields(kind: Kind, raw: object, setup: Setup) -> list[Violation]:
     """Return a violation for each field in the JSON that is set although Marathon does not support it.
 
     For a group, only its own fields are checked, and not those of the apps, pods and groups in it.
     """
     refused = []
-    for steps, value, node in _fields(raw, _tree(kind), ()):
+    for steps, value, node in _find_unimplemented_fields(raw, _build_field_tree(kind), ()):
         match node.treatment if node else None:
-            case RefusedField(message, works_on_apache) if not _empty(value) and not (
+            case RefusedField(message, works_on_apache) if not _is_empty(value) and not (
                 works_on_apache and setup.apache_mesos
             ):
-                refused.append(Violation(_pointer(steps), message))
+                refused.append(Violation(_format_pointer(steps), message))
             case OwnRole() if value not in (None, "", "*", setup.role):
                 message = f"is {value}, but all apps and pods run in Marathon's role, {setup.role}; remove it"
-                refused.append(Violation(_pointer(steps), f"{message}, or use a Marathon with --mesos_role {value}"))
+                refused.append(
+                    Violation(_format_pointer(steps), f"{message}, or use a Marathon with --mesos_role {value}")
+                )
     return refused
 
 
-def unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[StrayField]:
+def find_unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[StrayField]:
     """Yield the fields in the JSON, at any depth, that no release of Marathon has. Comments are skipped.
 
     For a group, its apps and subgroups are searched too. `prefix` is put before each field's `path`.
     """
-    for steps, value, node in _fields(raw, _tree(kind), ()):
+    for steps, value, node in _find_unimplemented_fields(raw, _build_field_tree(kind), ()):
         name = str(steps[-1].key)
         if node is None and not name.startswith(COMMENTS):
             path = "".join(f"[{step.key}]" if isinstance(step.key, int) else f".{step.key}" for step in steps)
@@ -162,7 +168,7 @@ def unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[StrayF
                 path=prefix + path[1:],
                 name=name,
                 siblings=tuple(steps[-1].parent.children),
-                pointer=f"{_pointer(steps[:-1])}/{name}",
+                pointer=f"{_format_pointer(steps[:-1])}/{name}",
                 within=".".join(step.key for step in steps[:-1] if isinstance(step.key, str)),
                 value=value,
             )
@@ -170,14 +176,14 @@ def unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[StrayF
     if kind == "group" and isinstance(raw, dict) and prefix.count(".") < 200:
         for name in ("apps", "groups"):
             for index, member in enumerate(raw[name] if isinstance(raw.get(name), list) else ()):
-                yield from unknown_fields(_CONTENTS[name], member, f"{prefix}{name}[{index}].")
+                yield from find_unknown_fields(_CONTENTS[name], member, f"{prefix}{name}[{index}].")
 
 
-def ignored_fields(kind: Kind, raw: object) -> Iterator[Violation]:
+def find_ignored_fields(kind: Kind, raw: object) -> Iterator[Violation]:
     """Yield the known fields in the JSON that have no effect, each with the reason why that does no harm."""
-    for steps, _, node in _fields(raw, _tree(kind), ()):
+    for steps, _, node in _find_unimplemented_fields(raw, _build_field_tree(kind), ()):
         if node and isinstance(node.treatment, Ignored):
-            yield Violation(_pointer(steps), node.treatment.reason)
+            yield Violation(_format_pointer(steps), node.treatment.reason)
 
 
 def without_ignored(kind: Kind, raw: dict[str, object]) -> dict[str, object]:
@@ -187,9 +193,9 @@ def without_ignored(kind: Kind, raw: dict[str, object]) -> dict[str, object]:
     are empty.
     """
     body = copy.deepcopy(raw)
-    for steps, value, node in list(_fields(body, _tree(kind), ())):
+    for steps, value, node in list(_find_unimplemented_fields(body, _build_field_tree(kind), ())):
         treatment = node.treatment if node else None
-        is_empty_refused_field = isinstance(treatment, RefusedField) and _empty(value)
+        is_empty_refused_field = isinstance(treatment, RefusedField) and _is_empty(value)
         if node is None or isinstance(treatment, OwnRole) or is_empty_refused_field:
             owner = steps[-1].owner
             assert isinstance(owner, dict)
@@ -198,7 +204,7 @@ def without_ignored(kind: Kind, raw: dict[str, object]) -> dict[str, object]:
     return body
 
 
-def reservation_violation(spec: RunSpec) -> Violation:
+def make_reservation_violation(spec: RunSpec) -> Violation:
     """Return the violation for an app or a pod with persistent volumes on a Marathon that cannot reserve them."""
     needs = "--mesos_role (other than *) and --mesos_authentication_principal"
     path = "/volumes" if isinstance(spec, Pod) else "/container/volumes"
@@ -208,12 +214,12 @@ def reservation_violation(spec: RunSpec) -> Violation:
 # Walking through a definition's JSON alongside the field table.
 
 
-class _Node:
+class _FieldNode:
     """One field in the tree form of a field table: how Marathon treats it, and the fields below it."""
 
     def __init__(self) -> None:
         self.treatment: Treatment = Implemented()
-        self.children: dict[str, _Node] = {}
+        self.children: dict[str, _FieldNode] = {}
 
 
 class _Step(NamedTuple):
@@ -224,24 +230,24 @@ class _Step(NamedTuple):
 
     key: str | int
     owner: object
-    parent: _Node
+    parent: _FieldNode
 
 
 @cache
-def _tree(kind: Kind) -> _Node:
+def _build_field_tree(kind: Kind) -> _FieldNode:
     """Return the field table for apps, pods or groups as a tree, by splitting its dotted paths."""
-    root = _Node()
+    root = _FieldNode()
     for path, treatment in TABLES[kind].items():
         node = root
         for name in path.split("."):
-            node = node.children.setdefault(name, _Node())
+            node = node.children.setdefault(name, _FieldNode())
         node.treatment = treatment
     return root
 
 
-def _fields(
-    value: object, node: _Node, steps: tuple[_Step, ...]
-) -> Iterator[tuple[tuple[_Step, ...], object, _Node | None]]:
+def _find_unimplemented_fields(
+    value: object, node: _FieldNode, steps: tuple[_Step, ...]
+) -> Iterator[tuple[tuple[_Step, ...], object, _FieldNode | None]]:
     """Yield each field in the JSON that is unknown, or that the field table does not mark as implemented.
 
     Each result has the path to the field, its value, and its node in the table, which is None for an unknown field.
@@ -249,32 +255,32 @@ def _fields(
     """
     if isinstance(value, list) and steps and isinstance(steps[-1].key, str):
         for index, item in enumerate(value):
-            yield from _fields(item, node, (*steps, _Step(index, value, node)))
+            yield from _find_unimplemented_fields(item, node, (*steps, _Step(index, value, node)))
     elif isinstance(value, dict):
         for name, item in value.items():
             child = node.children.get(name) or node.children.get("*")
             if child is None or not isinstance(child.treatment, Implemented):
                 yield (*steps, _Step(name, value, node)), item, child
             elif child.children and isinstance(item, dict | list):
-                yield from _fields(item, child, (*steps, _Step(name, value, node)))
+                yield from _find_unimplemented_fields(item, child, (*steps, _Step(name, value, node)))
 
 
-def _pointer(steps: tuple[_Step, ...]) -> str:
+def _format_pointer(steps: tuple[_Step, ...]) -> str:
     """Format a path in the notation of Marathon's errors: `/container/volumes(0)/external`, `/env(NAME)/secret`."""
     return "".join(f"/{step.key}" if step.key in step.parent.children else f"({step.key})" for step in steps)
 
 
-def _empty(value: object, depth: int = 0) -> bool:
+def _is_empty(value: object, depth: int = 0) -> bool:
     """Whether a value asks for nothing: it is false, empty, or an object of such values."""
     if isinstance(value, dict) and depth < 3:
-        return all(_empty(item, depth + 1) for item in value.values())
+        return all(_is_empty(item, depth + 1) for item in value.values())
     return not value
 
 
 # Checks for supported fields whose values cannot work.
 
 
-def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
+def _find_unworkable_values(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     """Yield a violation for each value of a supported field that could not work on this Marathon or its agents."""
     if spec.secrets and not setup.secrets:
         yield Violation("/secrets", SECRETS_OFF)
@@ -282,21 +288,21 @@ def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     # When a cluster is moved to Apache Mesos, apps whose secrets cannot work there arrive with 0 instances. Only
     # scaling such an app up is refused, so that a failed deployment can still return to the suspended version.
     if setup.secrets and setup.apache_mesos and spec.instances:
-        yield from refused_secrets(spec)
+        yield from find_refused_secrets(spec)
 
     yield from secret_violations(spec)
-    yield from _unusable_texts(spec)
-    yield from _labels(spec.labels, "/labels")
-    yield from _volumes_on_output(spec)
-    yield from _unoffered_roles(spec, setup)
+    yield from _check_system_strings(spec)
+    yield from _check_labels(spec.labels, "/labels")
+    yield from _check_volume_paths(spec)
+    yield from _check_accepted_roles(spec, setup)
 
     if isinstance(spec, Pod):
-        yield from _impossible_in_pod(spec, setup)
+        yield from _check_pod_values(spec, setup)
     else:
-        yield from _impossible_in_app(spec, setup)
+        yield from _check_app_values(spec, setup)
 
 
-def _unoffered_roles(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
+def _check_accepted_roles(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     """Yield a violation if `acceptedResourceRoles` rules out all the resources that Marathon is offered."""
     roles = spec.acceptedResourceRoles
     if roles and not any(role == "*" or f"{setup.role}/".startswith(f"{role}/") for role in roles):
@@ -305,18 +311,18 @@ def _unoffered_roles(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
         yield Violation(path, f"this Marathon is never offered resources of {', '.join(roles)}; add {offered}")
 
 
-def _impossible_in_pod(spec: Pod, setup: Setup) -> Iterator[Violation]:
-    yield from _variables(spec.environment, "/environment")
+def _check_pod_values(spec: Pod, setup: Setup) -> Iterator[Violation]:
+    yield from _check_variables(spec.environment, "/environment")
     for index, container in enumerate(spec.containers):
-        yield from _variables(container.environment, f"/containers({index})/environment")
-        yield from _labels(container.labels, f"/containers({index})/labels")
+        yield from _check_variables(container.environment, f"/containers({index})/environment")
+        yield from _check_labels(container.labels, f"/containers({index})/labels")
     if spec.networks[0].mode != "host" and not setup.apache_mesos:
         yield Violation("/networks", "pods can only use the host's network; use the mode host, or a Docker app")
 
 
-def _impossible_in_app(spec: App, setup: Setup) -> Iterator[Violation]:
+def _check_app_values(spec: App, setup: Setup) -> Iterator[Violation]:
     """Yield the violations in an app's variables, id, health checks and container."""
-    yield from _variables(spec.env, "/env")
+    yield from _check_variables(spec.env, "/env")
     if spec.id.rpartition("/")[2] in _ROUTES:
         yield Violation("/id", f"must not end with any of {', '.join(_ROUTES)}, which are paths of the API")
 
@@ -327,10 +333,10 @@ def _impossible_in_app(spec: App, setup: Setup) -> Iterator[Violation]:
         yield Violation("/healthChecks", "an agent runs one check for a task; keep only one of COMMAND and MESOS_*")
 
     if not setup.apache_mesos and not (spec.container and spec.container.type == "DOCKER"):
-        yield from _mesos_container(spec)
+        yield from _check_mesos_container(spec)
 
 
-def _mesos_container(app: App) -> Iterator[Violation]:
+def _check_mesos_container(app: App) -> Iterator[Violation]:
     """Yield what mesosctl's own agent cannot do for an app whose container is missing or of the type MESOS.
 
     That agent runs any image in the Docker engine, and everything else as a process on the host.
@@ -349,7 +355,7 @@ def _mesos_container(app: App) -> Iterator[Violation]:
         yield Violation("/gpus", "images run in the Docker engine, where tasks get no GPUs; run it without an image")
 
 
-def _variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[Violation]:
+def _check_variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[Violation]:
     """Yield a violation for each environment variable that could not be passed to a process."""
     for name, value in variables.items():
         if "=" in name or "\0" in name:
@@ -362,20 +368,20 @@ def _variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[
             yield Violation(f"{path}({name})", _TOO_LONG)
 
 
-def _unusable_texts(spec: RunSpec) -> Iterator[Violation]:
+def _check_system_strings(spec: RunSpec) -> Iterator[Violation]:
     """Yield a violation for each command, name or path that Linux would refuse at every launch."""
     encoded = msgspec.json.encode(spec)
     if len(encoded) <= _LONGEST_STRING and b"\\u0000" not in encoded:
         return  # No string can be too long or contain NUL. This saves the walk for nearly every definition.
 
-    for path, field, text in _system_texts(spec, "", None):
+    for path, field, text in _find_system_strings(spec, "", None):
         if "\0" in text:
             yield Violation(path, "must not contain NUL, which Linux cannot pass on; remove it")
         elif field in _COMMAND_FIELDS and len(text.encode()) > _LONGEST_STRING:
             yield Violation(path, _TOO_LONG)
 
 
-def _system_texts(value: object, path: str, field: str | None) -> Iterator[tuple[str, str, str]]:
+def _find_system_strings(value: object, path: str, field: str | None) -> Iterator[tuple[str, str, str]]:
     """Yield the path, the field's name and the text of each string in or below one of `_SYSTEM_FIELDS`.
 
     `field` is the nearest such field that encloses `value`, or None.
@@ -384,19 +390,21 @@ def _system_texts(value: object, path: str, field: str | None) -> Iterator[tuple
         yield path, field, value
     elif isinstance(value, tuple):
         for index, item in enumerate(value):
-            yield from _system_texts(item, f"{path}({index})", field)
+            yield from _find_system_strings(item, f"{path}({index})", field)
     elif isinstance(value, msgspec.Struct):
         for name in value.__struct_fields__:
-            yield from _system_texts(getattr(value, name), f"{path}/{name}", name if name in _SYSTEM_FIELDS else field)
+            yield from _find_system_strings(
+                getattr(value, name), f"{path}/{name}", name if name in _SYSTEM_FIELDS else field
+            )
 
 
-def _labels(labels: Mapping[str, str], path: str) -> Iterator[Violation]:
+def _check_labels(labels: Mapping[str, str], path: str) -> Iterator[Violation]:
     for name, value in labels.items():
         if "\0" in value:
             yield Violation(f"{path}({name})", "must not contain NUL, because tasks get labels as variables")
 
 
-def _volumes_on_output(spec: RunSpec) -> Iterator[Violation]:
+def _check_volume_paths(spec: RunSpec) -> Iterator[Violation]:
     """Yield a violation for each volume that would take the place of a task's file `stdout` or `stderr`.
 
     Volumes that hold secrets are skipped, because their paths have their own rules.

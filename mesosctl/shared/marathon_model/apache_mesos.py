@@ -18,7 +18,7 @@ from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.errors import Violation
 from mesosctl.shared.marathon_model.group import RunSpec
-from mesosctl.shared.marathon_model.ingress import exposure, has_labels
+from mesosctl.shared.marathon_model.ingress import compute_exposure, has_labels
 from mesosctl.shared.marathon_model.names import port_field, uses_names, vip_labels
 from mesosctl.shared.marathon_model.secrets import secret_uses
 
@@ -70,19 +70,19 @@ class Difference(NamedTuple):
 
 
 _BEST_SITE = Site()
-_WHOLE = ("/",)
+_WHOLE_DEFINITION = ("/",)
 
 
-def differences(spec: RunSpec, site: Site = _BEST_SITE) -> Iterator[tuple[str, Difference]]:
+def find_differences(spec: RunSpec, site: Site = _BEST_SITE) -> Iterator[tuple[str, Difference]]:
     """Yield each difference that applies to a definition, as a pair of the affected field's path and the difference."""
     for difference in DIFFERENCES:
         for field in difference.fields(spec, site):
             yield field, difference
 
 
-def refused_secrets(spec: RunSpec) -> Iterator[Violation]:
+def find_refused_secrets(spec: RunSpec) -> Iterator[Violation]:
     """Yield a violation for each use of a secret that would not work, or not be safe, with Apache Mesos."""
-    for field, difference in differences(spec) if spec.secrets else ():
+    for field, difference in find_differences(spec) if spec.secrets else ():
         if difference.effect is Effect.REFUSED:
             yield Violation(field, f"with Apache Mesos or Clusterd, {difference}")
 
@@ -90,43 +90,43 @@ def refused_secrets(spec: RunSpec) -> Iterator[Violation]:
 # The functions below return the paths of affected fields, for `Difference.fields`. First, those about secrets.
 
 
-def _secret_files(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_secret_files(spec: RunSpec, site: Site) -> Iterable[str]:
     return (use.path for use in secret_uses(spec) if not use.is_variable)
 
 
-def _secret_variables(spec: RunSpec) -> list[str]:
+def _find_secret_variables(spec: RunSpec) -> list[str]:
     return [use.path for use in secret_uses(spec) if use.is_variable]
 
 
-def _secrets_in_docker(spec: RunSpec, site: Site) -> Iterable[str]:
-    return _secret_variables(spec) if _is_in_docker(spec) else ()
+def _find_secrets_in_docker(spec: RunSpec, site: Site) -> Iterable[str]:
+    return _find_secret_variables(spec) if _is_in_docker(spec) else ()
 
 
-def _secrets_of_executor(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_secrets_of_own_executor(spec: RunSpec, site: Site) -> Iterable[str]:
     has_own_executor = isinstance(spec, App) and spec.executor not in ("", "//cmd")
-    return _secret_variables(spec) if has_own_executor and not _is_in_docker(spec) else ()
+    return _find_secret_variables(spec) if has_own_executor and not _is_in_docker(spec) else ()
 
 
-def _secrets_of_command(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_secrets_of_command(spec: RunSpec, site: Site) -> Iterable[str]:
     """Find the secrets of a command, which the agent passes to the executor as an argument that everybody can see.
 
     Pods are not affected, because they have a different executor.
     """
     is_command = isinstance(spec, App) and not _is_in_docker(spec)
-    return ("/secrets",) if is_command and _secret_variables(spec) else ()
+    return ("/secrets",) if is_command and _find_secret_variables(spec) else ()
 
 
 # Users.
 
 
-def _numeric_users(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_numeric_users(spec: RunSpec, site: Site) -> Iterable[str]:
     users = {"/user": spec.user}
     if not isinstance(spec, App):
         users |= {f"/containers({index})/user": container.user for index, container in enumerate(spec.containers)}
     return (field for field, user in users.items() if user and user.partition(":")[0].isdecimal())
 
 
-def _user_not_in_docker(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_user_ignored_by_docker(spec: RunSpec, site: Site) -> Iterable[str]:
     """Find a Docker app that is meant not to run as root, but does not set Docker's parameter `user`.
 
     Apache's Docker containerizer makes the app's `user` the owner of the sandbox, but does not pass it to Docker.
@@ -137,7 +137,7 @@ def _user_not_in_docker(spec: RunSpec, site: Site) -> Iterable[str]:
     return ("/user",) if avoids_root else ()
 
 
-def _volume_of_root(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_volume_owned_by_root(spec: RunSpec, site: Site) -> Iterable[str]:
     return ("/container/volumes",) if _is_in_docker(spec) and spec.resident and not spec.user else ()
 
 
@@ -155,7 +155,7 @@ An `exec` with only a redirection does not count, because it does not replace th
 """
 
 
-def _shell_commands(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_commands_missing_signals(spec: RunSpec, site: Site) -> Iterable[str]:
     """Find the shell commands that do not pass the signal to stop on to the program that they start."""
     if isinstance(spec, App):
         commands = {"/cmd": spec.cmd}
@@ -175,54 +175,54 @@ def _is_in_docker(spec: RunSpec) -> bool:
     return isinstance(spec, App) and spec.container is not None and spec.container.type == "DOCKER"
 
 
-def _docker_app(spec: RunSpec, site: Site) -> Iterable[str]:
-    return _WHOLE if _is_in_docker(spec) else ()
+def _find_docker_app(spec: RunSpec, site: Site) -> Iterable[str]:
+    return _WHOLE_DEFINITION if _is_in_docker(spec) else ()
 
 
-def _command(spec: RunSpec, site: Site) -> Iterable[str]:
-    return () if _is_in_docker(spec) else _WHOLE
+def _find_command_or_pod(spec: RunSpec, site: Site) -> Iterable[str]:
+    return () if _is_in_docker(spec) else _WHOLE_DEFINITION
 
 
-def _command_without_user(spec: RunSpec, site: Site) -> Iterable[str]:
-    return _command(spec, site) if spec.user is None else ()
+def _find_command_without_user(spec: RunSpec, site: Site) -> Iterable[str]:
+    return _find_command_or_pod(spec, site) if spec.user is None else ()
 
 
-def _unlimited_command(spec: RunSpec, site: Site) -> Iterable[str]:
-    return () if site.limits_memory else _command(spec, site)
+def _find_unlimited_command(spec: RunSpec, site: Site) -> Iterable[str]:
+    return () if site.limits_memory else _find_command_or_pod(spec, site)
 
 
-def _command_behind_proxy(spec: RunSpec, site: Site) -> Iterable[str]:
-    return _command(spec, site) if site.has_proxy else ()
+def _find_command_behind_proxy(spec: RunSpec, site: Site) -> Iterable[str]:
+    return _find_command_or_pod(spec, site) if site.has_proxy else ()
 
 
-def _docker_app_without_docker(spec: RunSpec, site: Site) -> Iterable[str]:
-    return () if site.runs_docker else _docker_app(spec, site)
+def _find_docker_app_without_docker(spec: RunSpec, site: Site) -> Iterable[str]:
+    return () if site.runs_docker else _find_docker_app(spec, site)
 
 
-def _unprovisioned_image(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_unprovisioned_image(spec: RunSpec, site: Site) -> Iterable[str]:
     has_image = isinstance(spec, App) and spec.container is not None and spec.container.docker is not None
     return ("/container/type",) if has_image and not _is_in_docker(spec) and not site.provisions_images else ()
 
 
-def _names(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_uses_of_names(spec: RunSpec, site: Site) -> Iterable[str]:
     """Find the labels that define VIPs. Without any, report the whole definition if it mentions a cluster DNS name."""
     vips, _ = vip_labels(spec)
     if vips:
         return dict.fromkeys(f"{port_field(spec, vip.port_index)}/labels" for vip in vips)
-    return _WHOLE if uses_names(spec) else ()
+    return _WHOLE_DEFINITION if uses_names(spec) else ()
 
 
-def _urls_without_ingress(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_urls_without_ingress(spec: RunSpec, site: Site) -> Iterable[str]:
     if site.has_ingress or not isinstance(spec, App) or not has_labels(spec):
         return ()
-    exposed = exposure(spec)
+    exposed = compute_exposure(spec)
     return ("/labels",) if exposed.routes or exposed.refused else ()
 
 
 DIFFERENCES = (
     Difference(
         concerns="a secret in a container of the type `DOCKER`",
-        fields=_secrets_in_docker,
+        fields=_find_secrets_in_docker,
         effect=Effect.REFUSED,
         what="the secret would be empty, because containers of the type DOCKER get none",
         fix="run this as a command or a pod, or mount a file of the host",
@@ -230,7 +230,7 @@ DIFFERENCES = (
     ),
     Difference(
         concerns="a secret as a file",
-        fields=_secret_files,
+        fields=_find_secret_files,
         effect=Effect.REFUSED,
         what="a secret cannot be a file",
         fix="pass it to a command or a pod as a variable",
@@ -238,7 +238,7 @@ DIFFERENCES = (
     ),
     Difference(
         concerns="a secret with your own `executor`",
-        fields=_secrets_of_executor,
+        fields=_find_secrets_of_own_executor,
         effect=Effect.REFUSED,
         what="the secret would show in the masters' state",
         fix="remove `executor`",
@@ -246,7 +246,7 @@ DIFFERENCES = (
     ),
     Difference(
         concerns="a number as `user`",
-        fields=_numeric_users,
+        fields=_find_numeric_users,
         effect=Effect.FAILS,
         what="`user` must be the name of an account on the agents",
         fix="name an account that has this id; in a Docker app, also give the number to Docker's parameter `user`",
@@ -254,20 +254,20 @@ DIFFERENCES = (
     ),
     Difference(
         concerns="a Docker app, if no agent has the containerizer `docker`",
-        fields=_docker_app_without_docker,
+        fields=_find_docker_app_without_docker,
         effect=Effect.FAILS,
         what="no agent of this cluster runs Docker tasks",
     ),
     Difference(
         concerns="an image of the type `MESOS`",
-        fields=_unprovisioned_image,
+        fields=_find_unprovisioned_image,
         effect=Effect.FAILS,
         what="an image of the type MESOS needs the agents' flag image_providers",
         fix="use the type DOCKER",
     ),
     Difference(
         concerns="a VIP, or the name of an app",
-        fields=_names,
+        fields=_find_uses_of_names,
         effect=Effect.LOSS,
         what="names and VIPs will not resolve",
         fix="use a service port of the ingress",
@@ -275,21 +275,21 @@ DIFFERENCES = (
     ),
     Difference(
         concerns="labels for the ingress, which is not a default there",
-        fields=_urls_without_ingress,
+        fields=_find_urls_without_ingress,
         effect=Effect.LOSS,
         what="no URL will be served",
         fix="give a host the role ingress",
     ),
     Difference(
         concerns="a command or a pod behind a proxy",
-        fields=_command_behind_proxy,
+        fields=_find_command_behind_proxy,
         effect=Effect.LOSS,
         what="the task will not inherit the proxy's variables",
         fix="if it needs them, begin the command with `. /etc/profile.d/proxy.sh;`",
     ),
     Difference(
         concerns="a shell command without `exec` or `trap`",
-        fields=_shell_commands,
+        fields=_find_commands_missing_signals,
         effect=Effect.RISK,
         what="a program that the shell has started is killed before it can clean up, whatever its grace period",
         fix="put `exec` before it",
@@ -297,7 +297,7 @@ DIFFERENCES = (
     ),
     Difference(
         concerns="a Docker app with a persistent volume and no `user`",
-        fields=_volume_of_root,
+        fields=_find_volume_owned_by_root,
         effect=Effect.RISK,
         what="each start gives the volume to root, so an image with another USER cannot write to it",
         fix="for such an image, make an account with that id on the agents, name it in `user`, and give the id to "
@@ -306,7 +306,7 @@ DIFFERENCES = (
     ),
     Difference(
         concerns="a Docker app with `user`, or of a login that may not use root",
-        fields=_user_not_in_docker,
+        fields=_find_user_ignored_by_docker,
         effect=Effect.MORE_RIGHTS,
         what="the container will run as its image's user, which may be root",
         fix="set Docker's parameter `user`",
@@ -314,13 +314,13 @@ DIFFERENCES = (
     ),
     Difference(
         concerns="every Docker app",
-        fields=_docker_app,
+        fields=_find_docker_app,
         effect=Effect.MORE_RIGHTS,
         what="the task may use any image that an agent has pulled, and start any number of processes",
     ),
     Difference(
         concerns="a secret of a command",
-        fields=_secrets_of_command,
+        fields=_find_secrets_of_command,
         effect=Effect.MORE_RIGHTS,
         what="every account on the agent can read the secrets in the process list",
         fix="those of a pod do not show there",
@@ -328,20 +328,20 @@ DIFFERENCES = (
     ),
     Difference(
         concerns="a command or a pod without `user`",
-        fields=_command_without_user,
+        fields=_find_command_without_user,
         effect=Effect.MORE_RIGHTS,
         what="the task will run as hardening.task_user, or else as root, like the commands of all other groups",
     ),
     Difference(
         concerns="every command and pod",
-        fields=_command,
+        fields=_find_command_or_pod,
         effect=Effect.MORE_RIGHTS,
         what="the task may gain privileges through setuid programs, and read the world-readable files in other apps' "
         "volumes",
     ),
     Difference(
         concerns="a command or a pod, with the agents' default `isolation`",
-        fields=_unlimited_command,
+        fields=_find_unlimited_command,
         effect=Effect.MORE_RIGHTS,
         what="the task may exceed `mem`",
         fix="add cgroups/mem to the agents' flag isolation",

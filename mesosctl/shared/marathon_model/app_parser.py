@@ -47,7 +47,7 @@ from mesosctl.shared.marathon_model.app import (
     UpgradeStrategy,
 )
 from mesosctl.shared.marathon_model.errors import InvalidJson, ValidationError, Violation
-from mesosctl.shared.marathon_model.group import ROOT, absolute, parent
+from mesosctl.shared.marathon_model.group import ROOT, make_absolute, parent
 from mesosctl.shared.marathon_model.json_reader import read
 from mesosctl.shared.marathon_model.single_instance import with_implied_strategy
 from mesosctl.shared.marathon_model.volume_names import volume_name_for, with_volume_names_of
@@ -164,9 +164,11 @@ class AppForm(msgspec.Struct, frozen=True):
 
 
 _TRANSLATED = {"id", "constraints", "container", "fetch", "networks", "portDefinitions", "dependencies", "version"}
-_TAKEN = tuple(name for name in App.__struct_fields__ if name in AppForm.__struct_fields__ and name not in _TRANSLATED)
+_COPIED_FIELDS = tuple(
+    name for name in App.__struct_fields__ if name in AppForm.__struct_fields__ and name not in _TRANSLATED
+)
 """The fields that are copied from the form to the app without translation."""
-_CHANGES = tuple(name for name in AppForm.__struct_fields__ if name not in ("id", "version"))
+_CHANGEABLE_FIELDS = tuple(name for name in AppForm.__struct_fields__ if name not in ("id", "version"))
 
 
 def parse_app(
@@ -182,11 +184,11 @@ def parse_app(
     if form.id is None:
         raise InvalidJson(Violation("/id", "error.path.missing"))
 
-    id = absolute(form.id, base)
+    id = make_absolute(form.id, base)
     if id not in present:
-        return _complete(App(id), form, network_name, old=None)
+        return _apply_form(App(id), form, network_name, old=None)
     old = present[id]
-    return with_volume_names_of(old, _complete(_replacement(old), form, network_name, old=old))
+    return with_volume_names_of(old, _apply_form(_reset_to_defaults(old), form, network_name, old=old))
 
 
 def update_app(old: App, raw: object, *, partial: bool = True, network_name: str | None = None) -> App:
@@ -196,13 +198,13 @@ def update_app(old: App, raw: object, *, partial: bool = True, network_name: str
     versions are kept, and are updated later (see `versions.py`). Raise the same errors as `parse_app`.
     """
     form = read(raw, AppForm)
-    if form.version is not None and any(getattr(form, name) is not None for name in _CHANGES):
+    if form.version is not None and any(getattr(form, name) is not None for name in _CHANGEABLE_FIELDS):
         raise ValidationError(Violation("/", "The 'version' field may only be combined with the 'id' field."))
-    start = old if partial else _replacement(old)
-    return with_volume_names_of(old, _complete(start, form, network_name, old=old))
+    start = old if partial else _reset_to_defaults(old)
+    return with_volume_names_of(old, _apply_form(start, form, network_name, old=old))
 
 
-def _replacement(old: App) -> App:
+def _reset_to_defaults(old: App) -> App:
     """Return an app with the id and the versions of `old`, and defaults otherwise, as the base for replacing it.
 
     It also keeps `maxLaunchDelaySeconds`. Its default was 300 in earlier releases, and the new default must not cause a
@@ -212,7 +214,7 @@ def _replacement(old: App) -> App:
     return App(old.id, maxLaunchDelaySeconds=old.maxLaunchDelaySeconds, version=old.version, versionInfo=info)
 
 
-def _complete(start: App, form: AppForm, network_name: str | None, *, old: App | None) -> App:
+def _apply_form(start: App, form: AppForm, network_name: str | None, *, old: App | None) -> App:
     """Return the app `start` with the fields that the form sets, translated to the current notation.
 
     Defaults that depend on other fields are then filled in. `old` is the stored app that is being changed, if any.
@@ -220,42 +222,42 @@ def _complete(start: App, form: AppForm, network_name: str | None, *, old: App |
     _refuse_contradictions(form)
 
     group = parent(start.id)
-    fields: dict[str, Any] = {name: value for name in _TAKEN if (value := getattr(form, name)) is not None}
+    fields: dict[str, Any] = {name: value for name in _COPIED_FIELDS if (value := getattr(form, name)) is not None}
     if form.constraints is not None:
-        fields["constraints"] = _constraints(form.constraints)
+        fields["constraints"] = _parse_constraints(form.constraints)
     if form.dependencies is not None:
-        fields["dependencies"] = tuple(sorted({absolute(id, group) for id in form.dependencies}))
-    if (fetch := _fetch(form)) is not None:
+        fields["dependencies"] = tuple(sorted({make_absolute(id, group) for id in form.dependencies}))
+    if (fetch := _read_fetch(form)) is not None:
         fields["fetch"] = fetch
-    fields |= _cleared_fields(form)
+    fields |= _find_cleared_fields(form)
 
-    if (networks := _networks(form)) is not None:
+    if (networks := _read_networks(form)) is not None:
         fields["networks"] = networks or _HOST
     container = form.container or (ContainerForm("MESOS") if form.ipAddress else None)
     if container is not None:
-        fields["container"] = _container(container, form)
-    if (ports := _port_definitions(form)) is not None:
+        fields["container"] = _build_container(container, form)
+    if (ports := _read_port_definitions(form)) is not None:
         fields["portDefinitions"] = ports
 
     app = _with_defaults(msgspec.structs.replace(start, **fields), form, network_name)
     return with_implied_strategy(app, old) if form.unreachableStrategy is None else app
 
 
-def _fetch(form: AppForm) -> tuple[Fetch, ...] | None:
+def _read_fetch(form: AppForm) -> tuple[Fetch, ...] | None:
     """Return the files to fetch, from `fetch` or the older `uris`. Return None if both are left out."""
     if form.fetch or form.uris is None:
         return form.fetch
     return tuple(Fetch(uri, extract=uri.endswith(_ARCHIVES)) for uri in form.uris)
 
 
-def _port_definitions(form: AppForm) -> tuple[PortDefinition, ...] | None:
+def _read_port_definitions(form: AppForm) -> tuple[PortDefinition, ...] | None:
     """Return the ports, from `portDefinitions` or the older `ports`. Return None if both are left out."""
     if form.portDefinitions is not None or form.ports is None:
         return form.portDefinitions
     return tuple(PortDefinition(port) for port in form.ports)
 
 
-def _cleared_fields(form: AppForm) -> dict[str, Any]:
+def _find_cleared_fields(form: AppForm) -> dict[str, Any]:
     """Return the app's fields that the form resets, with their empty values.
 
     Setting `cmd` clears `args`, and the other way round. An empty `user` or `resourceLimits` removes the current one.
@@ -274,14 +276,14 @@ def _cleared_fields(form: AppForm) -> dict[str, Any]:
 
 def _refuse_contradictions(form: AppForm) -> None:
     """Raise ValidationError if a definition uses older and newer notations that disagree."""
-    violations = list(_contradictions(form))
+    violations = list(_find_contradictions(form))
     if form.container:
-        violations += _container_contradictions(form.container, form)
+        violations += _find_container_contradictions(form.container, form)
     if violations:
         raise ValidationError(*violations)
 
 
-def _contradictions(form: AppForm) -> Iterator[Violation]:
+def _find_contradictions(form: AppForm) -> Iterator[Violation]:
     if form.uris and form.fetch and form.uris != tuple(item.uri for item in form.fetch):
         yield Violation("/uris", "may not be set in conjunction with fetch")
     if form.ports and form.portDefinitions and form.ports != tuple(port.port for port in form.portDefinitions):
@@ -292,7 +294,7 @@ def _contradictions(form: AppForm) -> Iterator[Violation]:
         yield Violation("/", "must not specify both networks and ipAddress")
 
 
-def _container_contradictions(container: ContainerForm, form: AppForm) -> Iterator[Violation]:
+def _find_container_contradictions(container: ContainerForm, form: AppForm) -> Iterator[Violation]:
     """Yield a violation for each conflict between the ways in which a container's network and ports are given."""
     if docker := container.docker:
         if docker.network and form.networks:
@@ -303,13 +305,13 @@ def _container_contradictions(container: ContainerForm, form: AppForm) -> Iterat
             yield Violation("/container", "cannot specify both portMappings and docker.portMappings")
 
     if form.ipAddress and form.ipAddress.discovery and form.ipAddress.discovery.ports:
-        if _engine(container) == "DOCKER":
+        if _infer_container_type(container) == "DOCKER":
             yield Violation("/ipAddress", "ipAddress/discovery is not allowed for Docker containers")
         elif container.portMappings:
             yield Violation("/container/portMappings", "may not be set in conjunction with ipAddress/discovery")
 
 
-def _constraints(rows: tuple[tuple[str | None, ...], ...]) -> tuple[Constraint, ...]:
+def _parse_constraints(rows: tuple[tuple[str | None, ...], ...]) -> tuple[Constraint, ...]:
     """Parse constraints of the form `[field, operator]` or `[field, operator, value]`, dropping duplicates.
 
     A null value counts as left out. Raise ValidationError with all constraints that are malformed.
@@ -334,7 +336,7 @@ def _constraints(rows: tuple[tuple[str | None, ...], ...]) -> tuple[Constraint, 
     return tuple(dict.fromkeys(constraints))
 
 
-def _networks(form: AppForm) -> tuple[Network, ...] | None:
+def _read_networks(form: AppForm) -> tuple[Network, ...] | None:
     """Return the networks, from the older `container.docker.network` or `ipAddress`, or else from `networks`.
 
     Return None if all of these are left out.
@@ -355,11 +357,11 @@ def _networks(form: AppForm) -> tuple[Network, ...] | None:
     )
 
 
-def _engine(form: ContainerForm) -> str:
+def _infer_container_type(form: ContainerForm) -> str:
     return form.type or ("DOCKER" if form.docker else "MESOS")
 
 
-def _container(form: ContainerForm, app: AppForm) -> Container:
+def _build_container(form: ContainerForm, app: AppForm) -> Container:
     """Return the container in the current notation.
 
     Its port mappings may also come from the older `docker.portMappings` or `ipAddress.discovery`.
@@ -375,15 +377,15 @@ def _container(form: ContainerForm, app: AppForm) -> Container:
         )
 
     return Container(
-        "DOCKER" if _engine(form) == "DOCKER" else "MESOS",
+        "DOCKER" if _infer_container_type(form) == "DOCKER" else "MESOS",
         docker=msgspec.convert(form.docker, Docker, from_attributes=True) if form.docker else None,
         appc=form.appc,
-        volumes=_volumes(form),
+        volumes=_expand_volumes(form),
         portMappings=ports,
     )
 
 
-def _volumes(form: ContainerForm) -> tuple[AppVolume, ...]:
+def _expand_volumes(form: ContainerForm) -> tuple[AppVolume, ...]:
     """Return the container's volumes, with the short form of a persistent volume expanded.
 
     With a Docker image, a persistent volume at an absolute path stands for the two entries that Marathon needs: the
@@ -407,7 +409,7 @@ def _with_defaults(app: App, form: AppForm, network_name: str | None) -> App:
     app = _with_ports(app, form, network_name)
     fields: dict[str, Any] = {}
     if app.healthChecks:
-        fields["healthChecks"] = tuple(_check(check, bool(app.ports)) for check in app.healthChecks)
+        fields["healthChecks"] = tuple(_with_check_defaults(check, bool(app.ports)) for check in app.healthChecks)
 
     if app.resident:
         fields["residency"] = app.residency or Residency()
@@ -421,7 +423,7 @@ def _with_defaults(app: App, form: AppForm, network_name: str | None) -> App:
     return msgspec.structs.replace(app, **fields)
 
 
-def _check(check: AppHealthCheck, app_has_ports: bool) -> AppHealthCheck:
+def _with_check_defaults(check: AppHealthCheck, app_has_ports: bool) -> AppHealthCheck:
     """Return a health check with its defaults filled in.
 
     It uses the app's first port unless it names another, and does not ignore 1xx responses. A command is dropped unless

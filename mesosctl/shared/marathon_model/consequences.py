@@ -12,7 +12,7 @@ from typing import NamedTuple
 from mesosctl.shared.marathon_model.answers.verdict import Action, Consequences, GainedAndLost, VolumeChange
 from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.group import RunSpec
-from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, exposure
+from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, compute_exposure
 from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, names_of, vip_labels
 from mesosctl.shared.marathon_model.versions import same_config
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes, shown_names
@@ -27,7 +27,7 @@ class ClusterServices(NamedTuple):
     """Whether the agents are those of Apache Mesos or Clusterd."""
 
 
-def consequences(
+def compute_consequences(
     before: RunSpec | None, after: RunSpec | None, services: ClusterServices, *, is_restarted: bool = False
 ) -> Consequences:
     """Return what changing a definition from `before` to `after` does, and what the app gains and loses by it.
@@ -38,13 +38,13 @@ def consequences(
     spec = after or before
     assert spec is not None
 
-    def compared(list_items: Callable[[RunSpec], Iterable[str]]) -> GainedAndLost:
+    def compare_sides(list_items: Callable[[RunSpec], Iterable[str]]) -> GainedAndLost:
         old_items, new_items = (dict.fromkeys(list_items(side) if side else ()) for side in (before, after))
         gained = tuple(item for item in new_items if item not in old_items)
         lost = tuple(item for item in old_items if item not in new_items)
         return GainedAndLost(gained, lost)
 
-    action = action_of(before, after, is_restarted=is_restarted)
+    action = classify_change(before, after, is_restarted=is_restarted)
     counts = (before.instances if before else 0, after.instances if after else 0)
     ingress = services.ingress
     return Consequences(
@@ -54,16 +54,16 @@ def consequences(
         instances_before=counts[0],
         instances_after=counts[1],
         restarts=min(counts) if action in ("replace", "restart") else 0,
-        urls=compared(lambda side: _urls(side, ingress)) if ingress else GainedAndLost(),
-        ports=compared(lambda side: _ports(side, ingress)) if ingress else GainedAndLost(),
-        names=compared(_names) if services.has_names else GainedAndLost(),
-        vips=compared(_vips) if services.has_names else GainedAndLost(),
-        volumes=compared(defined_sizes),
-        changed_volumes=tuple(_changed_volumes(before, after)) if before and after else (),
+        urls=compare_sides(lambda side: _list_urls(side, ingress)) if ingress else GainedAndLost(),
+        ports=compare_sides(lambda side: _list_service_ports(side, ingress)) if ingress else GainedAndLost(),
+        names=compare_sides(_list_dns_names) if services.has_names else GainedAndLost(),
+        vips=compare_sides(_list_vips) if services.has_names else GainedAndLost(),
+        volumes=compare_sides(defined_sizes),
+        changed_volumes=tuple(_find_changed_volumes(before, after)) if before and after else (),
     )
 
 
-def action_of(before: RunSpec | None, after: RunSpec | None, *, is_restarted: bool = False) -> Action:
+def classify_change(before: RunSpec | None, after: RunSpec | None, *, is_restarted: bool = False) -> Action:
     """Return the kind of change between two definitions. None stands for an app or a pod that does not exist."""
     if before is None:
         return "create"
@@ -76,29 +76,31 @@ def action_of(before: RunSpec | None, after: RunSpec | None, *, is_restarted: bo
     return "none" if before.instances == after.instances else "scale"
 
 
-def _served(spec: RunSpec, ingress: IngressFacts) -> Iterator[IngressRoute]:
-    return filter(ingress.serves, exposure(spec).routes if isinstance(spec, App) else ())
+def _list_served_routes(spec: RunSpec, ingress: IngressFacts) -> Iterator[IngressRoute]:
+    return filter(ingress.serves, compute_exposure(spec).routes if isinstance(spec, App) else ())
 
 
-def _urls(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:
-    for route in _served(spec, ingress):
+def _list_urls(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:
+    for route in _list_served_routes(spec, ingress):
         is_public = ingress.is_public(route)
         yield from (url if is_public else f"{url} (internal networks only)" for url in ingress.urls(route))
 
 
-def _ports(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:
-    return (str(route.port) for route in _served(spec, ingress) if route.port and ingress.allows(route.port))
+def _list_service_ports(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:
+    return (
+        str(route.port) for route in _list_served_routes(spec, ingress) if route.port and ingress.allows(route.port)
+    )
 
 
-def _names(spec: RunSpec) -> Iterator[str]:
+def _list_dns_names(spec: RunSpec) -> Iterator[str]:
     return (f"{name}.{DOMAIN}" for name in names_of(spec))
 
 
-def _vips(spec: RunSpec) -> Iterator[str]:
+def _list_vips(spec: RunSpec) -> Iterator[str]:
     return (f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in vip_labels(spec)[0])
 
 
-def _changed_volumes(before: RunSpec, after: RunSpec) -> Iterator[VolumeChange]:
+def _find_changed_volumes(before: RunSpec, after: RunSpec) -> Iterator[VolumeChange]:
     """Yield the persistent volumes that exist before and after the change, and that grow or get another path."""
     paths, sizes, new_paths = shown_names(before), defined_sizes(before), shown_names(after)
     for name, size in defined_sizes(after).items():

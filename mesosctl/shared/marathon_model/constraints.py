@@ -34,7 +34,7 @@ def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None
         case "UNLIKE":
             return match_whole(value, here) is MatchOutcome.MISMATCH
         case "IS":
-            return here == value or _same_number(here, value)
+            return here == value or _is_same_number(here, value)
         case "CLUSTER" if value:
             return here == value
 
@@ -47,7 +47,7 @@ def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None
             return all(other == here for other in others)
         case "MAX_PER":
             return others[here] < int(value)
-    return _evenly(here, others, int(value or 1))
+    return _is_spread_evenly(here, others, int(value or 1))
 
 
 def is_undecided(constraint: Constraint, here: str | None) -> bool:
@@ -60,7 +60,7 @@ def is_undecided(constraint: Constraint, here: str | None) -> bool:
     return match_whole(constraint.value or "", here) is MatchOutcome.UNDECIDED
 
 
-def _same_number(first: str, second: str) -> bool:
+def _is_same_number(first: str, second: str) -> bool:
     """Return whether both strings are numbers, and are equal to three decimals.
 
     Mesos reads an attribute such as `version:1.10` as the number 1.1, and keeps only three decimals.
@@ -70,7 +70,7 @@ def _same_number(first: str, second: str) -> bool:
     return round(float(first), 3) == round(float(second), 3)
 
 
-def _evenly(here: str, others: Counter[str | None], groups: int) -> bool:
+def _is_spread_evenly(here: str, others: Counter[str | None], groups: int) -> bool:
     """Return whether GROUP_BY allows another instance on an agent whose field has the value `here`.
 
     `others` counts the existing instances by value. A value without instances is always allowed. Any other is allowed

@@ -14,7 +14,7 @@ from typing import NamedTuple
 import msgspec
 
 from mesosctl.shared.marathon_model.app import App
-from mesosctl.shared.marathon_model.ingress import INTERNAL, IngressClaim, IngressRoute, exposure
+from mesosctl.shared.marathon_model.ingress import INTERNAL, IngressClaim, IngressRoute, compute_exposure
 
 _replace = msgspec.structs.replace
 
@@ -39,7 +39,7 @@ class GroupMember(NamedTuple):
         return _replace(self.route, hosts=hosts, port=None if f"port {self.route.port}" in names else self.route.port)
 
 
-def access_of(route: IngressRoute) -> dict[str, object]:
+def get_access_settings(route: IngressRoute) -> dict[str, object]:
     """Return the settings that decide who reaches a route's tasks and how, by the suffix of the label that sets
     each.
     """
@@ -57,18 +57,18 @@ def access_of(route: IngressRoute) -> dict[str, object]:
     }
 
 
-def differing_labels(route: IngressRoute, other: IngressRoute) -> str:
+def format_differing_labels(route: IngressRoute, other: IngressRoute) -> str:
     """Return the names of the labels that give two routes different access, separated by commas."""
-    ours, theirs = access_of(route), access_of(other)
+    ours, theirs = get_access_settings(route), get_access_settings(other)
     return ", ".join(f"HAPROXY_{route.index}_{suffix}" for suffix in ours if ours[suffix] != theirs[suffix])
 
 
-def group_names(app: App) -> set[str]:
+def list_deployment_groups(app: App) -> set[str]:
     """Return the deployment groups that an app's labels name. This is much faster than computing the app's routes."""
     return {value.strip() for name, value in app.labels.items() if name.endswith("_DEPLOYMENT_GROUP")}
 
 
-def members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
+def resolve_members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
     """Yield a `GroupMember` for each route, with the claims within each deployment group decided.
 
     A route outside any deployment group is yielded unchanged.
@@ -81,40 +81,40 @@ def members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
             yield GroupMember(route)
 
     for group in groups.values():
-        yield from _settled(group)
+        yield from _resolve_group(group)
 
 
-def new_rivalries(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple[str, str]]:
+def find_new_rivalries(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple[str, str]]:
     """Yield the id of each running app that would lose a claim to another app of its group, with an explanation.
 
     `old` and `new` are the apps before and after a change. A conflict between two apps that existed before is not
     reported.
     """
-    existing_pairs = {frozenset((route.app, rival.app)) for route, _, rival in _rivalries(old)}
-    for route, claim, rival in _rivalries(new):
+    existing_pairs = {frozenset((route.app, rival.app)) for route, _, rival in _find_rivalries(old)}
+    for route, claim, rival in _find_rivalries(new):
         if frozenset((route.app, rival.app)) not in existing_pairs:
-            labels = differing_labels(route, rival)
+            labels = format_differing_labels(route, rival)
             fix = "give both the same labels in one change, or scale one to 0"
             yield route.app, f"it shares {claim} with {rival.app}, but they differ in {labels}; {fix}"
 
 
-def _rivalries(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, IngressClaim, IngressRoute]]:
+def _find_rivalries(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, IngressClaim, IngressRoute]]:
     """Yield each route of a running app that loses a claim, with its first such claim and the route that gets it."""
-    running = (app for app in apps if app.instances and group_names(app))
-    routes = {(route.app, route.index): route for app in running for route in exposure(app).routes}
-    for member in members(routes.values()):
+    running = (app for app in apps if app.instances and list_deployment_groups(app))
+    routes = {(route.app, route.index): route for app in running for route in compute_exposure(app).routes}
+    for member in resolve_members(routes.values()):
         for claim, rival in member.lost[:1]:
             yield member.route, claim, routes[rival, member.route.index]
 
 
-def _settled(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
+def _resolve_group(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
     """Yield a `GroupMember` for each route of one deployment group.
 
     Routes with the same access form a pool, and each gets the tasks of the whole pool. A claim goes to the first route
     that asks for it, in the order of `_split_into_pools`.
     """
     holders: dict[IngressClaim, str] = {}
-    for pool in _pools(group):
+    for pool in _split_into_pools(group):
         apps = {route.app for route in pool}
         upstreams = tuple(upstream for route in pool for upstream in route.upstreams)
         instances = sum(route.instances for route in pool)
@@ -131,12 +131,12 @@ def _settled(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
             )
 
 
-def _pools(group: Sequence[IngressRoute]) -> list[list[IngressRoute]]:
+def _split_into_pools(group: Sequence[IngressRoute]) -> list[list[IngressRoute]]:
     """Split a deployment group into pools of routes that give the same access, each sorted by app id.
 
     Pools with instances come first, so that an app that is scaled to 0 cannot take a claim from a running one.
     """
     pools: dict[tuple[object, ...], list[IngressRoute]] = {}
     for route in sorted(group, key=lambda route: route.app):
-        pools.setdefault(tuple(access_of(route).values()), []).append(route)
+        pools.setdefault(tuple(get_access_settings(route).values()), []).append(route)
     return sorted(pools.values(), key=lambda pool: not any(route.instances for route in pool))

@@ -20,16 +20,16 @@ from mesosctl.shared.marathon_model.group import (
     ROOT,
     Group,
     RunSpec,
-    absolute,
-    apps,
+    collect_apps,
     find_group,
     find_spec,
+    make_absolute,
     parent,
     put,
     put_all,
     remove_all,
 )
-from mesosctl.shared.marathon_model.group_parser import earlier_version, parse_pod, update_group
+from mesosctl.shared.marathon_model.group_parser import parse_pod, parse_rollback_version, update_group
 from mesosctl.shared.marathon_model.pod import Pod
 
 
@@ -62,26 +62,26 @@ class StoredVersions(Protocol):
     def group_at(self, id: str, version: str) -> Group | None: ...
 
 
-def id_of(raw: object) -> str:
+def read_id(raw: object) -> str:
     """Return the absolute id in a definition's JSON, or "" if it has none."""
     id = raw.get("id") if isinstance(raw, dict) else None
-    return absolute(id) if isinstance(id, str) else ""
+    return make_absolute(id) if isinstance(id, str) else ""
 
 
-def requests_of(change: Change) -> Iterator[list[Edit]]:
+def split_into_requests(change: Change) -> Iterator[list[Edit]]:
     """Yield the edits of a change, with one list for each API request that would make it, in their order.
 
     Jobs are left out, because they are not in the tree.
     """
     presence = Presence.NEW if change.create_only else Presence.ANY
-    yield from ([Edit("group", id_of(raw), raw)] for raw in change.groups)
+    yield from ([Edit("group", read_id(raw), raw)] for raw in change.groups)
     if change.apps:
-        yield [Edit("app", id_of(raw), raw, presence, change.partial) for raw in change.apps]
-    yield from ([Edit("pod", id_of(raw), raw, presence)] for raw in change.pods)
+        yield [Edit("app", read_id(raw), raw, presence, change.partial) for raw in change.apps]
+    yield from ([Edit("pod", read_id(raw), raw, presence)] for raw in change.pods)
     if change.restarts:
-        yield [Edit("restart", absolute(id)) for id in change.restarts]
+        yield [Edit("restart", make_absolute(id)) for id in change.restarts]
     if change.removals:
-        yield [Edit("removal", absolute(id)) for id in change.removals]
+        yield [Edit("removal", make_absolute(id)) for id in change.removals]
 
 
 class TreeDraft:
@@ -97,9 +97,9 @@ class TreeDraft:
         self._setup = setup
         self._versions = versions
         self._max_apps = max_apps
-        self._waiting: dict[str, RunSpec] = {}
+        self._pending_specs: dict[str, RunSpec] = {}
         """The apps and pods that are not in `_root` yet. They are inserted together, so that many take linear time."""
-        self._waiting_groups: set[str] = set()
+        self._pending_groups: set[str] = set()
         """The ids of the groups that contain a pending app or pod."""
         self._removed: set[str] = set()
         """The ids that are still to be removed from `_root`, which is also done for all together."""
@@ -109,9 +109,9 @@ class TreeDraft:
     @property
     def tree(self) -> Group:
         """The tree with all edits so far."""
-        if self._waiting:
-            self._root = put_all(self._root, self._waiting.values())
-            self._waiting, self._waiting_groups = {}, set()
+        if self._pending_specs:
+            self._root = put_all(self._root, self._pending_specs.values())
+            self._pending_specs, self._pending_groups = {}, set()
         if self._removed:
             self._root = Group() if ROOT in self._removed else remove_all(self._root, self._removed)
             self._removed = set()
@@ -124,50 +124,50 @@ class TreeDraft:
         """
         match edit.kind:
             case "app":
-                self._put(self._app(edit), edit.presence)
+                self._put_spec(self._admit_app(edit), edit.presence)
             case "pod":
-                self._put(self._pod(edit), edit.presence)
+                self._put_spec(self._admit_pod(edit), edit.presence)
             case "group":
-                self._root = self._with_group(edit)
-            case "removal" if self._spec(edit.id) or self._is_group(edit.id):
+                self._root = self._apply_group_edit(edit)
+            case "removal" if self._find_spec(edit.id) or self._is_group(edit.id):
                 self._removed.add(edit.id)
-            case "restart" if isinstance(self._spec(edit.id), App):
+            case "restart" if isinstance(self._find_spec(edit.id), App):
                 pass
             case _:
-                raise _missing("App", edit.id)
+                raise _make_not_found_error("App", edit.id)
 
-    def _app(self, edit: Edit) -> App:
+    def _admit_app(self, edit: Edit) -> App:
         """Return the app that an edit results in: a stored earlier version, an update of the existing app, or a new
         app.
         """
-        raw, old, network = edit.raw, self._spec(edit.id), self._setup.network_name
+        raw, old, network = edit.raw, self._find_spec(edit.id), self._setup.network_name
         if edit.presence is not Presence.NEW:
             if set(raw) == {"id", "version"}:
-                return self._earlier_app(edit.id, raw["version"])
+                return self._get_earlier_app(edit.id, raw["version"])
             if isinstance(old, App):
                 update = partial(update_app, old, raw, partial=edit.is_partial, network_name=network)
                 return admit("app", raw, update, self._setup, old)
 
         if edit.presence is Presence.EXISTING:
-            raise _missing("App", edit.id)
+            raise _make_not_found_error("App", edit.id)
         return admit("app", raw, partial(parse_app, raw, network_name=network), self._setup)
 
-    def _pod(self, edit: Edit) -> Pod:
+    def _admit_pod(self, edit: Edit) -> Pod:
         """Return the validated pod that an edit defines."""
-        present = None if edit.presence is Presence.NEW else self._spec(edit.id)
+        present = None if edit.presence is Presence.NEW else self._find_spec(edit.id)
         old = present if isinstance(present, Pod) else None
         parse = partial(parse_pod, edit.raw, network_name=self._setup.network_name, old=old)
         pod = admit("pod", edit.raw, parse, self._setup, old)
         if old is None and edit.presence is Presence.EXISTING:
-            raise _missing("Pod", edit.id)
+            raise _make_not_found_error("Pod", edit.id)
         return pod
 
-    def _put(self, spec: RunSpec, presence: Presence) -> None:
+    def _put_spec(self, spec: RunSpec, presence: Presence) -> None:
         """Add an app or a pod to the draft, or replace it.
 
         Raise RefusedEdit if something else has its id, or if a new app would exceed `--max_apps`.
         """
-        old = self._spec(spec.id)
+        old = self._find_spec(spec.id)
         if old is not None and (presence is Presence.NEW or type(old) is not type(spec)):
             holder = "An app" if isinstance(old, App) else "A pod"
             raise RefusedEdit(409, Code.ID_TAKEN, f"{holder} with id [{spec.id}] already exists.")
@@ -180,24 +180,24 @@ class TreeDraft:
                 raise RefusedEdit(403, Code.OVER_LIMIT, message)
             self._app_ids.add(spec.id)
 
-        self._waiting[spec.id] = spec
+        self._pending_specs[spec.id] = spec
         self.written.append(spec)
         group = parent(spec.id)
         while group != ROOT:
-            self._waiting_groups.add(group)
+            self._pending_groups.add(group)
             group = parent(group)
 
-    def _with_group(self, edit: Edit) -> Group:
+    def _apply_group_edit(self, edit: Edit) -> Group:
         """Return the tree with a group created, updated, or rolled back to the version that the edit names."""
         root, id = self.tree, edit.id
         if not id:
             raise InvalidJson(Violation("/id", "error.path.missing"))
         if edit.presence is Presence.NEW and self._is_group(id):
             raise RefusedEdit(409, Code.ID_TAKEN, f"Group {id} is already created. Use PUT to change this group.")
-        if isinstance(self._spec(id), App):
+        if isinstance(self._find_spec(id), App):
             raise RefusedEdit(409, Code.ID_TAKEN, f"An app with the path {id} already exists.")
 
-        version = earlier_version(edit.raw)
+        version = parse_rollback_version(edit.raw)
         if version is None:
             return update_group(root, id, edit.raw, setup=self._setup)
 
@@ -206,22 +206,22 @@ class TreeDraft:
             raise RefusedEdit(404, Code.NOT_FOUND, f"Group '{id}' does not exist in version '{version}'")
         return put(root, group)
 
-    def _earlier_app(self, id: str, version: object) -> App:
+    def _get_earlier_app(self, id: str, version: object) -> App:
         app = self._versions.app_at(id, version) if self._versions and isinstance(version, str) else None
         if app is None:
             raise RefusedEdit(404, Code.NOT_FOUND, f"App '{id}' does not exist in version '{version}'")
         return app
 
-    def _spec(self, id: str) -> RunSpec | None:
-        return self._waiting.get(id) or find_spec(self._root, id)
+    def _find_spec(self, id: str) -> RunSpec | None:
+        return self._pending_specs.get(id) or find_spec(self._root, id)
 
     def _is_group(self, id: str) -> bool:
-        return id in self._waiting_groups or find_group(self._root, id) is not None
+        return id in self._pending_groups or find_group(self._root, id) is not None
 
     @cached_property
     def _app_ids(self) -> set[str]:
-        return set(apps(self.tree))
+        return set(collect_apps(self.tree))
 
 
-def _missing(kind: str, id: str) -> RefusedEdit:
+def _make_not_found_error(kind: str, id: str) -> RefusedEdit:
     return RefusedEdit(404, Code.NOT_FOUND, f"{kind} '{id}' does not exist")

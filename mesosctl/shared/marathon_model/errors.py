@@ -65,7 +65,7 @@ class ValidationError(ModelError):
 
     def body(self) -> dict[str, object]:
         """Return the body of the HTTP response, with the messages grouped by path."""
-        return {"message": "Object is not valid", "details": _details(self.violations)}
+        return {"message": "Object is not valid", "details": _group_by_path(self.violations)}
 
 
 class InvalidJson(ModelError):
@@ -79,10 +79,10 @@ class InvalidJson(ModelError):
 
     def body(self) -> dict[str, object]:
         """Return the body of the HTTP response, with the messages grouped by path."""
-        return {"message": "Invalid JSON", "details": _details(self.violations)}
+        return {"message": "Invalid JSON", "details": _group_by_path(self.violations)}
 
 
-def _details(violations: tuple[Violation, ...]) -> list[dict[str, object]]:
+def _group_by_path(violations: tuple[Violation, ...]) -> list[dict[str, object]]:
     messages: dict[str, list[str]] = {}
     for violation in violations:
         messages.setdefault(violation.path, []).append(violation.text)

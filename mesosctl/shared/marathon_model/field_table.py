@@ -61,12 +61,12 @@ Table = dict[str, Treatment]
 """The treatment of each field, by its path."""
 
 
-def _implemented(names: str, below: str = "") -> Table:
+def _mark_implemented(names: str, below: str = "") -> Table:
     """Return an `Implemented` entry for each of the space-separated `names`, which are fields of the path `below`."""
     return {f"{below}.{name}" if below else name: Implemented() for name in names.split()}
 
 
-def _older(names: str, below: str, becomes: str) -> Table:
+def _mark_legacy(names: str, below: str, becomes: str) -> Table:
     """Return entries for fields that older Marathon releases had under the path `below`, and are now under
     `becomes`.
     """
@@ -93,23 +93,25 @@ _UPGRADE = "minimumHealthCapacity maximumOverCapacity"
 _UNREACHABLE = "inactiveAfterSeconds expungeAfterSeconds"
 
 APP: Table = {
-    **_implemented("id cmd args user executor tty instances cpus mem disk labels.* env.* dependencies"),
-    **_implemented("acceptedResourceRoles constraints killSelection taskKillGracePeriodSeconds"),
-    **_implemented("backoffSeconds backoffFactor"),
-    **_implemented(_UPGRADE, "upgradeStrategy"),
-    **_implemented(_UNREACHABLE, "unreachableStrategy"),
-    **_implemented(_FETCH, "fetch"),
-    **_implemented("name mode labels.*", "networks"),
-    **_implemented("port name protocol labels.*", "portDefinitions"),
-    **_implemented(_MAPPING, "container.portMappings"),
-    **_implemented("image forcePullImage privileged parameters.key parameters.value", "container.docker"),
-    **_implemented("containerPath hostPath mode", "container.volumes"),
-    **_implemented(_PERSISTENT, "container.volumes.persistent"),
-    **_implemented(f"protocol path port portIndex command.value ignoreHttp1xx ipProtocol {_HEALTH}", "healthChecks"),
-    **_implemented(f"http.port http.portIndex http.path tcp.port tcp.portIndex {_TIMES}", "check"),
-    **_implemented("shell argv", "check.exec.command"),
-    **_implemented("name protocol path portName intervalSeconds timeoutSeconds", "readinessChecks"),
-    **_implemented("httpStatusCodesForReady preserveLastResponse", "readinessChecks"),
+    **_mark_implemented("id cmd args user executor tty instances cpus mem disk labels.* env.* dependencies"),
+    **_mark_implemented("acceptedResourceRoles constraints killSelection taskKillGracePeriodSeconds"),
+    **_mark_implemented("backoffSeconds backoffFactor"),
+    **_mark_implemented(_UPGRADE, "upgradeStrategy"),
+    **_mark_implemented(_UNREACHABLE, "unreachableStrategy"),
+    **_mark_implemented(_FETCH, "fetch"),
+    **_mark_implemented("name mode labels.*", "networks"),
+    **_mark_implemented("port name protocol labels.*", "portDefinitions"),
+    **_mark_implemented(_MAPPING, "container.portMappings"),
+    **_mark_implemented("image forcePullImage privileged parameters.key parameters.value", "container.docker"),
+    **_mark_implemented("containerPath hostPath mode", "container.volumes"),
+    **_mark_implemented(_PERSISTENT, "container.volumes.persistent"),
+    **_mark_implemented(
+        f"protocol path port portIndex command.value ignoreHttp1xx ipProtocol {_HEALTH}", "healthChecks"
+    ),
+    **_mark_implemented(f"http.port http.portIndex http.path tcp.port tcp.portIndex {_TIMES}", "check"),
+    **_mark_implemented("shell argv", "check.exec.command"),
+    **_mark_implemented("name protocol path portName intervalSeconds timeoutSeconds", "readinessChecks"),
+    **_mark_implemented("httpStatusCodesForReady preserveLastResponse", "readinessChecks"),
     **dict.fromkeys(("healthChecks.host", "readinessChecks.host"), Implemented("The `Host` header of an HTTP check.")),
     "check.http.scheme": Implemented("Only `HTTP`."),
     "container.type": Implemented("`MESOS` with a Docker image runs in the Docker engine."),
@@ -126,11 +128,11 @@ APP: Table = {
     "uris": Implemented("Unpacks zip files and compressed tar files, as Marathon 1.5 does.", becomes="fetch"),
     "ports": Implemented(becomes="portDefinitions"),
     "container.docker.network": Implemented("Except `NONE`.", becomes="networks.mode"),
-    **_older(_MAPPING, "container.docker.portMappings", "container.portMappings"),
+    **_mark_legacy(_MAPPING, "container.docker.portMappings", "container.portMappings"),
     "ipAddress.networkName": Implemented(becomes="networks.name"),
-    **_older("labels.*", "ipAddress", "networks"),
+    **_mark_legacy("labels.*", "ipAddress", "networks"),
     "ipAddress.discovery.ports.number": Implemented(becomes="container.portMappings.containerPort"),
-    **_older("name protocol labels.*", "ipAddress.discovery.ports", "container.portMappings"),
+    **_mark_legacy("name protocol labels.*", "ipAddress.discovery.ports", "container.portMappings"),
     # Fields that are read-only, ignored or refused, and those for secrets.
     **dict.fromkeys(("versionInfo", "deployments", "readinessCheckResults", "lastTaskFailure"), ReadOnly()),
     **dict.fromkeys(("tasks", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy"), ReadOnly()),
@@ -156,24 +158,26 @@ APP: Table = {
 }
 
 POD: Table = {
-    **_implemented("id user labels.* environment.* scaling.kind scaling.instances"),
-    **_implemented("cpus mem disk", "executorResources"),
-    **_implemented("name mode labels.*", "networks"),
-    **_implemented("name host", "volumes"),
-    **_implemented(_PERSISTENT, "volumes.persistent"),
-    **_implemented("backoff backoffFactor maxLaunchDelay", "scheduling.backoff"),
-    **_implemented(_UPGRADE, "scheduling.upgrade"),
-    **_implemented(_UNREACHABLE, "scheduling.unreachableStrategy"),
-    **_implemented("killSelection placement.acceptedResourceRoles", "scheduling"),
-    **_implemented("fieldName operator value", "scheduling.placement.constraints"),
-    **_implemented("name user labels.* environment.* lifecycle.killGracePeriodSeconds", "containers"),
-    **_implemented("command.shell command.argv overrideEntrypoint", "containers.exec"),
-    **_implemented("cpus mem disk", "containers.resources"),
-    **_implemented("name containerPort hostPort protocol labels.* networkNames", "containers.endpoints"),
-    **_implemented(f"http.endpoint http.host http.path http.scheme tcp.endpoint {_HEALTH}", "containers.healthCheck"),
-    **_implemented("shell argv", "containers.healthCheck.exec.command"),
-    **_implemented("name mountPath readOnly", "containers.volumeMounts"),
-    **_implemented(_FETCH, "containers.artifacts"),
+    **_mark_implemented("id user labels.* environment.* scaling.kind scaling.instances"),
+    **_mark_implemented("cpus mem disk", "executorResources"),
+    **_mark_implemented("name mode labels.*", "networks"),
+    **_mark_implemented("name host", "volumes"),
+    **_mark_implemented(_PERSISTENT, "volumes.persistent"),
+    **_mark_implemented("backoff backoffFactor maxLaunchDelay", "scheduling.backoff"),
+    **_mark_implemented(_UPGRADE, "scheduling.upgrade"),
+    **_mark_implemented(_UNREACHABLE, "scheduling.unreachableStrategy"),
+    **_mark_implemented("killSelection placement.acceptedResourceRoles", "scheduling"),
+    **_mark_implemented("fieldName operator value", "scheduling.placement.constraints"),
+    **_mark_implemented("name user labels.* environment.* lifecycle.killGracePeriodSeconds", "containers"),
+    **_mark_implemented("command.shell command.argv overrideEntrypoint", "containers.exec"),
+    **_mark_implemented("cpus mem disk", "containers.resources"),
+    **_mark_implemented("name containerPort hostPort protocol labels.* networkNames", "containers.endpoints"),
+    **_mark_implemented(
+        f"http.endpoint http.host http.path http.scheme tcp.endpoint {_HEALTH}", "containers.healthCheck"
+    ),
+    **_mark_implemented("shell argv", "containers.healthCheck.exec.command"),
+    **_mark_implemented("name mountPath readOnly", "containers.volumeMounts"),
+    **_mark_implemented(_FETCH, "containers.artifacts"),
     "containers.resources.gpus": _GPUS,
     "containers.resourceLimits.cpus": _LIMIT,
     "containers.resourceLimits.mem": _LIMIT,
@@ -203,7 +207,7 @@ POD: Table = {
 }
 
 GROUP: Table = {
-    **_implemented("id apps groups dependencies"),
+    **_mark_implemented("id apps groups dependencies"),
     "pods": Implemented("`mesosctl app` creates them. `/v2/groups` refuses new and changed pods: use `/v2/pods`."),
     "scaleBy": Implemented("Only alone, or with `id`."),
     "version": Implemented("Alone in an update, it rolls back to that version. `mesosctl app` leaves it out."),
@@ -283,7 +287,7 @@ Names that the user chooses (`*`) are limited by `NAME_LENGTH`.
 """
 
 
-def _below(parent: str, names: str) -> str:
+def _prefix_paths(parent: str, names: str) -> str:
     """Return the space-separated `names` as space-separated paths below `parent`."""
     return " ".join(f"{parent}.{name}" for name in names.split())
 
@@ -299,12 +303,12 @@ _APP_LIMITS: LimitTable = {
     VARIABLES: "env",
     LIST_LENGTH: "acceptedResourceRoles args check.exec.command.argv dependencies labels networks networks.labels "
     "portDefinitions.labels readinessChecks.httpStatusCodesForReady secrets "
-    + _below("container", "appc.labels docker.parameters portMappings.labels portMappings.networkNames")
+    + _prefix_paths("container", "appc.labels docker.parameters portMappings.labels portMappings.networkNames")
     + " container.volumes.external.options",
     NAME_LENGTH: "id user acceptedResourceRoles constraints.fieldName dependencies env.*.secret networks.name "
     "healthChecks.host readinessChecks.host "
     "portDefinitions.name readinessChecks.name readinessChecks.portName secrets.*.source "
-    + _below(
+    + _prefix_paths(
         "container",
         "appc.id appc.image docker.image docker.parameters.key docker.pullConfig.secret docker.credential.principal "
         "docker.credential.secret portMappings.name portMappings.networkNames volumes.secret volumes.external.name "
@@ -315,7 +319,9 @@ _APP_LIMITS: LimitTable = {
     PATTERN_LENGTH: "constraints.value container.volumes.persistent.constraints.value",
     TEXT_LENGTH: "cmd args env.* labels.* check.exec.command.shell check.exec.command.argv healthChecks.command.value "
     "networks.labels.* portDefinitions.labels.* "
-    + _below("container", "appc.labels.* docker.parameters.value portMappings.labels.* volumes.external.options.*"),
+    + _prefix_paths(
+        "container", "appc.labels.* docker.parameters.value portMappings.labels.* volumes.external.options.*"
+    ),
 }
 
 _POD_LIMITS: LimitTable = {
@@ -327,7 +333,7 @@ _POD_LIMITS: LimitTable = {
     FETCHES: "containers.artifacts",
     VARIABLES: "environment containers.environment",
     LIST_LENGTH: "labels networks networks.labels secrets scheduling.placement.acceptedResourceRoles "
-    + _below(
+    + _prefix_paths(
         "containers",
         "labels endpoints.labels endpoints.networkNames endpoints.protocol exec.command.argv "
         "healthCheck.exec.command.argv image.labels",
@@ -335,20 +341,20 @@ _POD_LIMITS: LimitTable = {
     NAME_LENGTH: "id user environment.*.secret networks.name secrets.*.source volumes.name volumes.secret "
     "volumes.persistent.constraints.fieldName scheduling.placement.acceptedResourceRoles "
     "scheduling.placement.constraints.fieldName "
-    + _below(
+    + _prefix_paths(
         "containers",
         "name user environment.*.secret endpoints.name endpoints.networkNames endpoints.protocol image.id "
         "healthCheck.http.host healthCheck.tcp.host "
         "image.pullConfig.secret healthCheck.http.endpoint healthCheck.tcp.endpoint volumeMounts.name",
     ),
     PATH_LENGTH: "volumes.host "
-    + _below(
+    + _prefix_paths(
         "containers",
         "artifacts.uri artifacts.destPath healthCheck.http.path healthCheck.tcp.path volumeMounts.mountPath",
     ),
     PATTERN_LENGTH: "scheduling.placement.constraints.value volumes.persistent.constraints.value",
     TEXT_LENGTH: "environment.* labels.* networks.labels.* "
-    + _below(
+    + _prefix_paths(
         "containers",
         "environment.* labels.* endpoints.labels.* image.labels.* exec.command.shell exec.command.argv "
         "healthCheck.exec.command.shell healthCheck.exec.command.argv",
@@ -360,16 +366,17 @@ _JOB_LIMITS: LimitTable = {
     VOLUMES: "run.volumes",
     FETCHES: "run.artifacts",
     VARIABLES: "run.env",
-    LIST_LENGTH: "labels schedules " + _below("run", "args docker.parameters networks networks.labels secrets"),
+    LIST_LENGTH: "labels schedules " + _prefix_paths("run", "args docker.parameters networks networks.labels secrets"),
     NAME_LENGTH: "id schedules.id schedules.cron schedules.timezone "
-    + _below(
+    + _prefix_paths(
         "run",
         "user docker.image docker.parameters.key env.*.secret networks.name placement.constraints.attribute "
         "secrets.*.source ucr.image.id volumes.secret",
     ),
-    PATH_LENGTH: _below("run", "artifacts.uri artifacts.destPath volumes.containerPath volumes.hostPath"),
+    PATH_LENGTH: _prefix_paths("run", "artifacts.uri artifacts.destPath volumes.containerPath volumes.hostPath"),
     PATTERN_LENGTH: "run.placement.constraints.value",
-    TEXT_LENGTH: "description labels.* " + _below("run", "cmd args env.* docker.parameters.value networks.labels.*"),
+    TEXT_LENGTH: "description labels.* "
+    + _prefix_paths("run", "cmd args env.* docker.parameters.value networks.labels.*"),
 }
 
 _GROUP_LIMITS: LimitTable = {LIST_LENGTH: "dependencies", NAME_LENGTH: "id dependencies"}

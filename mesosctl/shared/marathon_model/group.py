@@ -24,7 +24,7 @@ _replace = msgspec.structs.replace
 _NAME = re.compile(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
 
 
-def absolute(id: str, base: str = ROOT) -> str:
+def make_absolute(id: str, base: str = ROOT) -> str:
     """Return the id as an absolute path without `.` and `..`. A relative id is resolved against the group `base`."""
     steps: list[str] = []
     for step in (id if id.startswith("/") else f"{base}/{id}").split("/"):
@@ -40,7 +40,7 @@ def parent(id: str) -> str:
     return id.rsplit("/", 1)[0] or ROOT
 
 
-def below(group: str, id: str) -> bool:
+def is_below(group: str, id: str) -> bool:
     """Return whether an id is inside `group`, at any depth."""
     return id != group and id.startswith(group if group == ROOT else group + "/")
 
@@ -50,13 +50,13 @@ def child_of(group: str, id: str) -> str | None:
 
     For the group `/a` and the id `/a/b/c`, the result is `/a/b`.
     """
-    if not below(group, id):
+    if not is_below(group, id):
         return None
     base = "" if group == ROOT else group
     return base + "/" + id[len(base) + 1 :].split("/", 1)[0]
 
 
-def well_formed(id: str) -> bool:
+def is_well_formed(id: str) -> bool:
     """Return whether each segment of an absolute or relative id is a valid name, `.` or `..`.
 
     A name consists of digits, lower-case letters, dots and dashes. It cannot begin or end with a dot or a dash.
@@ -84,19 +84,19 @@ def walk(group: Group) -> Iterator[Group]:
         yield from walk(subgroup)
 
 
-def apps(group: Group) -> dict[str, App]:
+def collect_apps(group: Group) -> dict[str, App]:
     """Return all apps in the group and below it, by id."""
     return {id: app for subgroup in walk(group) for id, app in subgroup.apps.items()}
 
 
-def pods(group: Group) -> dict[str, Pod]:
+def collect_pods(group: Group) -> dict[str, Pod]:
     """Return all pods in the group and below it, by id."""
     return {id: pod for subgroup in walk(group) for id, pod in subgroup.pods.items()}
 
 
-def run_specs(group: Group) -> dict[str, RunSpec]:
+def collect_run_specs(group: Group) -> dict[str, RunSpec]:
     """Return all apps and pods in the group and below it, by id."""
-    return {**apps(group), **pods(group)}
+    return {**collect_apps(group), **collect_pods(group)}
 
 
 def find_spec(root: Group, id: str) -> RunSpec | None:
@@ -178,17 +178,17 @@ def put_all(root: Group, specs: Iterable[RunSpec]) -> Group:
     return _replace(root, apps=own_apps, pods=own_pods, groups=root.groups | changed_groups)
 
 
-def touched(old: Group, new: Group) -> dict[str, tuple[RunSpec | None, RunSpec | None]]:
+def find_touched_specs(old: Group, new: Group) -> dict[str, tuple[RunSpec | None, RunSpec | None]]:
     """Return the old and the new definition of each app and pod that may differ between two trees, by id.
 
     None stands for a definition that is missing from that tree. Definitions are compared by identity, so the two of a
     pair may still be equal.
     """
-    before, after = dict(_unshared(old, new)), dict(_unshared(new, old))
+    before, after = dict(_find_unshared_specs(old, new)), dict(_find_unshared_specs(new, old))
     return {id: (before.get(id), after.get(id)) for id in sorted(before.keys() | after.keys())}
 
 
-def _unshared(group: Group, other: Group) -> Iterator[tuple[str, RunSpec]]:
+def _find_unshared_specs(group: Group, other: Group) -> Iterator[tuple[str, RunSpec]]:
     """Yield the id and the definition of each app and pod below `group` for which `other` does not hold the same
     object.
     """
@@ -196,7 +196,7 @@ def _unshared(group: Group, other: Group) -> Iterator[tuple[str, RunSpec]]:
         yield from ((id, app) for id, app in group.apps.items() if id not in other.apps or other.apps[id] is not app)
         yield from ((id, pod) for id, pod in group.pods.items() if id not in other.pods or other.pods[id] is not pod)
         for id, child in group.groups.items():
-            yield from _unshared(child, other.groups.get(id) or Group(id))
+            yield from _find_unshared_specs(child, other.groups.get(id) or Group(id))
 
 
 def remove(root: Group, id: str) -> Group:
@@ -235,22 +235,22 @@ def _without(items: dict[str, _Item], ids: set[str]) -> dict[str, _Item]:
 # on everything in it. Pods cannot declare dependencies of their own.
 
 
-def dependencies(root: Group) -> dict[str, frozenset[str]]:
+def resolve_dependencies(root: Group) -> dict[str, frozenset[str]]:
     """Return, for each app and pod, the ids of the apps and pods that it must wait for.
 
     This includes the dependencies that it inherits from its groups. A dependency on a group is expanded to everything
     in that group. Unknown ids are ignored, as in the original Marathon.
     """
-    declared_by_id = {id: frozenset(app.dependencies) for id, app in apps(root).items()}
-    declared_by_id.update((id, frozenset()) for id in pods(root))
+    declared_by_id = {id: frozenset(app.dependencies) for id, app in collect_apps(root).items()}
+    declared_by_id.update((id, frozenset()) for id in collect_pods(root))
     for group in walk(root):
         if group.dependencies:
-            for id in (*apps(group), *pods(group)):
+            for id in (*collect_apps(group), *collect_pods(group)):
                 declared_by_id[id] |= frozenset(group.dependencies)
 
     # Expand each target, and each distinct set of targets, only once.
     targets = {target for ids in declared_by_id.values() for target in ids}
-    members = {target: _members(root, target) for target in targets}
+    members = {target: _expand_dependency(root, target) for target in targets}
     resolved = {
         ids: frozenset(other for target in ids for other in members[target]) for ids in set(declared_by_id.values())
     }
@@ -264,18 +264,18 @@ def dependency_order(root: Group) -> list[tuple[str, ...]]:
     out. `find_dependency_cycle` reports the cycles.
     """
     if not _has_dependencies(root):
-        ids = tuple(run_specs(root))
+        ids = tuple(collect_run_specs(root))
         return [ids] if ids else []
-    return _order(dependencies(root))
+    return _sort_topologically(resolve_dependencies(root))
 
 
-def cycle(root: Group) -> list[str]:
+def find_dependency_cycle(root: Group) -> list[str]:
     """Return the sorted ids of the apps that wait for each other, or an empty list if all apps can be started."""
     if not _has_dependencies(root):
         return []
 
-    waits_for = dependencies(root)
-    startable = {id for batch in _order(waits_for) for id in batch}
+    waits_for = resolve_dependencies(root)
+    startable = {id for batch in _sort_topologically(waits_for) for id in batch}
     stuck = {id: waits_for[id] - startable for id in waits_for.keys() - startable}
 
     # Drop the apps that merely wait for a cycle without being part of it.
@@ -289,7 +289,7 @@ def _has_dependencies(root: Group) -> bool:
     return any(group.dependencies or any(map(declared, group.apps.values())) for group in walk(root))
 
 
-def _order(waits_for: dict[str, frozenset[str]]) -> list[tuple[str, ...]]:
+def _sort_topologically(waits_for: dict[str, frozenset[str]]) -> list[tuple[str, ...]]:
     """Return the ids in batches, so that each id comes in a later batch than all ids that it waits for.
 
     This is Kahn's algorithm. Ids that are in a cycle, or wait for one, never become ready and are left out.
@@ -313,9 +313,9 @@ def _order(waits_for: dict[str, frozenset[str]]) -> list[tuple[str, ...]]:
     return order
 
 
-def _members(root: Group, id: str) -> tuple[str, ...]:
+def _expand_dependency(root: Group, id: str) -> tuple[str, ...]:
     """Return the ids of the apps and pods that a dependency on this id stands for, or nothing if the id is unknown."""
     if find_spec(root, id):
         return (id,)
     group = find_group(root, id)
-    return tuple(run_specs(group)) if group else ()
+    return tuple(collect_run_specs(group)) if group else ()

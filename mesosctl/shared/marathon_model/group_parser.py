@@ -16,11 +16,11 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from mesosctl.shared.marathon_model.admission import Setup, admit, refusals
+from mesosctl.shared.marathon_model.admission import Setup, admit, find_refused_fields
 from mesosctl.shared.marathon_model.app import App, Network, UnreachableStrategy, UpgradeStrategy
 from mesosctl.shared.marathon_model.app_parser import parse_app
 from mesosctl.shared.marathon_model.errors import InvalidJson, ValidationError, Violation
-from mesosctl.shared.marathon_model.group import ROOT, Group, absolute, find_group, parent, put
+from mesosctl.shared.marathon_model.group import ROOT, Group, find_group, make_absolute, parent, put
 from mesosctl.shared.marathon_model.json_reader import read
 from mesosctl.shared.marathon_model.pod import Pod, PodContainer, PodEndpoint, Scheduling
 from mesosctl.shared.marathon_model.validation import MAX_INT, dependency_violations, id_violations
@@ -66,10 +66,10 @@ def parse_group(raw: object, *, base: str = ROOT, setup: Setup | None = None) ->
     form = read(raw, GroupForm)
     if form.id is None:
         raise InvalidJson(Violation("/id", "error.path.missing"))
-    return _updated(Group(absolute(form.id, base)), form, setup or Setup())
+    return _apply_form(Group(make_absolute(form.id, base)), form, setup or Setup())
 
 
-def earlier_version(raw: object) -> str | None:
+def parse_rollback_version(raw: object) -> str | None:
     """Return the version to which an update rolls a group back, or None if the update is not a rollback.
 
     Raise InvalidJson if the JSON cannot be read, and ValidationError if `version` comes with any field but `id`.
@@ -90,17 +90,17 @@ def update_group(root: Group, id: str, raw: object, *, setup: Setup | None = Non
     form = read(raw, GroupForm)
     old = find_group(root, id)
     if form.scaleBy is None:
-        return put(root, _updated(old or Group(id), form, setup or Setup()))
+        return put(root, _apply_form(old or Group(id), form, setup or Setup()))
 
     has_other_changes = form.apps or form.groups or form.pods or form.dependencies or form.enforceRole
     if has_other_changes:
         raise ValidationError(Violation("/scaleBy", "not allowed in conjunction with other properties."))
     if old is None:
         raise ValidationError(Violation("/scaleBy", f"there is no group {id}"))
-    return put(root, scaled(old, form.scaleBy))
+    return put(root, scale_group(old, form.scaleBy))
 
 
-def scaled(group: Group, factor: float) -> Group:
+def scale_group(group: Group, factor: float) -> Group:
     """Return the group with the instances of all apps in and below it multiplied by `factor`, and rounded up.
 
     Raise ValidationError if the factor is negative or NaN, or if a result is too large.
@@ -112,34 +112,34 @@ def scaled(group: Group, factor: float) -> Group:
     return _replace(
         group,
         apps={id: _replace(app, instances=math.ceil(app.instances * factor)) for id, app in group.apps.items()},
-        groups={id: scaled(subgroup, factor) for id, subgroup in group.groups.items()},
+        groups={id: scale_group(subgroup, factor) for id, subgroup in group.groups.items()},
     )
 
 
-def _updated(old: Group, form: GroupForm, setup: Setup) -> Group:
+def _apply_form(old: Group, form: GroupForm, setup: Setup) -> Group:
     """Return the group `old` with the apps, subgroups and dependencies that the form sets.
 
     Pods in the form are only checked to be unchanged. All violations are collected and raised in one ValidationError.
     """
     violations = [*id_violations(old.id)] if old.id != ROOT else []
-    violations += refusals("group", {"enforceRole": form.enforceRole}, setup)
-    _all(form.pods or (), "/pods", lambda raw: _unchanged_pod(old, raw, setup), violations)
+    violations += find_refused_fields("group", {"enforceRole": form.enforceRole}, setup)
+    _parse_items(form.pods or (), "/pods", lambda raw: _require_unchanged_pod(old, raw, setup), violations)
 
     fields: dict[str, Any] = {}
     if form.apps is not None:
-        new_apps = _all(form.apps, "/apps", lambda raw: _app(old, raw, setup), violations)
+        new_apps = _parse_items(form.apps, "/apps", lambda raw: _parse_member_app(old, raw, setup), violations)
         fields["apps"] = {app.id: app for app in new_apps}
         if len(fields["apps"]) < len(new_apps):
             violations.append(Violation("/apps", "each id may be used only once"))
 
     if form.groups is not None:
-        groups = _all(form.groups, "/groups", lambda raw: _group(old, raw, setup), violations)
+        groups = _parse_items(form.groups, "/groups", lambda raw: _parse_subgroup(old, raw, setup), violations)
         fields["groups"] = {group.id: group for group in groups}
         if len(fields["groups"]) < len(groups):
             violations.append(Violation("/groups", "each id may be used only once"))
 
     if form.dependencies is not None:
-        fields["dependencies"] = tuple(sorted({absolute(id, old.id) for id in form.dependencies}))
+        fields["dependencies"] = tuple(sorted({make_absolute(id, old.id) for id in form.dependencies}))
         violations.extend(dependency_violations(fields["dependencies"]))
 
     if violations:
@@ -147,26 +147,26 @@ def _updated(old: Group, form: GroupForm, setup: Setup) -> Group:
     return _replace(old, **fields)
 
 
-def _app(group: Group, raw: Json, setup: Setup) -> App:
+def _parse_member_app(group: Group, raw: Json, setup: Setup) -> App:
     """Parse and check one entry of a group's `apps`. The app must be a direct child of the group."""
 
     def parse() -> App:
         return parse_app(raw, base=group.id, network_name=setup.network_name, present=group.apps)
 
-    app = admit("app", raw, parse, setup, group.apps.get(absolute(str(raw.get("id")), group.id)))
+    app = admit("app", raw, parse, setup, group.apps.get(make_absolute(str(raw.get("id")), group.id)))
     if parent(app.id) != group.id:
-        raise ValidationError(_strange(app.id, group))
+        raise ValidationError(_make_not_child_violation(app.id, group))
     return app
 
 
-def _unchanged_pod(group: Group, raw: Json, setup: Setup) -> None:
+def _require_unchanged_pod(group: Group, raw: Json, setup: Setup) -> None:
     """Raise ValidationError unless this entry of a group's `pods` matches a pod that the group already has.
 
     An exported group lists its pods, or their statuses with the definition under `spec`. Clients may send such an
     export back, but cannot create or change pods that way.
     """
     spec = raw.get("spec", raw)
-    old = group.pods.get(absolute(str(raw.get("id")), group.id))
+    old = group.pods.get(make_absolute(str(raw.get("id")), group.id))
     if old is not None:
         pod = admit(
             "pod", spec, lambda: parse_pod(spec, base=group.id, network_name=setup.network_name, old=old), setup, old
@@ -176,7 +176,7 @@ def _unchanged_pod(group: Group, raw: Json, setup: Setup) -> None:
     raise ValidationError(Violation("/", "a group cannot create or change a pod; use /v2/pods, or mesosctl app run"))
 
 
-def _group(group: Group, raw: object, setup: Setup) -> Group:
+def _parse_subgroup(group: Group, raw: object, setup: Setup) -> Group:
     """Return the subgroup that one entry of a group's `groups` creates or updates. It must be a direct child."""
     form = read(raw, GroupForm)
     if form.id is None:
@@ -184,15 +184,15 @@ def _group(group: Group, raw: object, setup: Setup) -> Group:
     if form.scaleBy is not None:
         raise ValidationError(Violation("/scaleBy", "is not allowed in a nested group"))
 
-    id = absolute(form.id, group.id)
+    id = make_absolute(form.id, group.id)
     if parent(id) != group.id:
         raise ValidationError(
             Violation("/id", f"identifier {id} is not child of {group.id}. Hint: use relative paths.")
         )
-    return _updated(group.groups.get(id) or Group(id), form, setup)
+    return _apply_form(group.groups.get(id) or Group(id), form, setup)
 
 
-def _all(
+def _parse_items(
     items: tuple[dict[str, Any], ...], path: str, parse_item: Callable[[Json], Made], violations: list[Violation]
 ) -> list[Made]:
     """Call `parse_item` on each entry of the list at `path`, and return the results for the valid entries.
@@ -205,19 +205,19 @@ def _all(
         try:
             parsed.append(parse_item(raw))
         except ValidationError as error:
-            violations.extend(_inside(violation, f"{path}({i})") for violation in error.violations)
+            violations.extend(_prefix_violation_path(violation, f"{path}({i})") for violation in error.violations)
         except InvalidJson as error:
-            unreadable.extend(_inside(detail, f"{path}({i})") for detail in error.violations)
+            unreadable.extend(_prefix_violation_path(detail, f"{path}({i})") for detail in error.violations)
     if unreadable:
         raise InvalidJson(*unreadable)
     return parsed
 
 
-def _strange(id: str, group: Group) -> Violation:
+def _make_not_child_violation(id: str, group: Group) -> Violation:
     return Violation("/id", f"identifier {id} is not child of {group.id}. Hint: use relative paths.")
 
 
-def _inside(violation: Violation, path: str) -> Violation:
+def _prefix_violation_path(violation: Violation, path: str) -> Violation:
     return _replace(violation, path=path if violation.path == "/" else path + violation.path)
 
 
@@ -239,19 +239,19 @@ def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None,
         networks.append(_replace(network, name=network_name) if needs_name else network)
 
     if pod.resident:
-        pod = _replace(pod, scheduling=_resident(pod.scheduling))
+        pod = _replace(pod, scheduling=_apply_resident_defaults(pod.scheduling))
 
     bridged = networks[0].mode == "container/bridge"
     return _replace(
         pod,
-        id=absolute(pod.id, base),
+        id=make_absolute(pod.id, base),
         version="",
         networks=tuple(networks),
-        containers=tuple(_container(container, bridged) for container in pod.containers),
+        containers=tuple(_normalize_container(container, bridged) for container in pod.containers),
     )
 
 
-def _resident(scheduling: Scheduling) -> Scheduling:
+def _apply_resident_defaults(scheduling: Scheduling) -> Scheduling:
     """Replace the ordinary defaults of `scheduling` by those for pods with persistent volumes."""
     if scheduling.unreachableStrategy == UnreachableStrategy():
         scheduling = _replace(scheduling, unreachableStrategy="disabled")
@@ -260,11 +260,11 @@ def _resident(scheduling: Scheduling) -> Scheduling:
     return scheduling
 
 
-def _container(container: PodContainer, bridged: bool) -> PodContainer:
-    endpoints = tuple(_endpoint(endpoint, bridged) for endpoint in container.endpoints)
+def _normalize_container(container: PodContainer, bridged: bool) -> PodContainer:
+    endpoints = tuple(_normalize_endpoint(endpoint, bridged) for endpoint in container.endpoints)
     return _replace(container, endpoints=endpoints, resourceLimits=container.resourceLimits or None)
 
 
-def _endpoint(endpoint: PodEndpoint, bridged: bool) -> PodEndpoint:
+def _normalize_endpoint(endpoint: PodEndpoint, bridged: bool) -> PodEndpoint:
     """Give an endpoint on a bridge network the host port 0, which means any free port, if it has none."""
     return _replace(endpoint, hostPort=0) if bridged and endpoint.hostPort is None else endpoint

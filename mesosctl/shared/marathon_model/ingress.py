@@ -200,7 +200,7 @@ class LabelProblem(NamedTuple):
 
     @property
     def sentence(self) -> str:
-        return "UDP is not supported" if self.fault is LabelFault.UDP else f"{shown_label(self.label)} {self.reason}"
+        return "UDP is not supported" if self.fault is LabelFault.UDP else f"{sanitize_label(self.label)} {self.reason}"
 
     def __str__(self) -> str:
         return f"port {self.port_index} is not served: {self.sentence}" if self.ends_service else self.sentence
@@ -219,28 +219,28 @@ class Exposure(NamedTuple):
         return tuple(map(str, self.label_problems))
 
 
-def _is_true(text: str) -> bool:
+def _parse_boolean(text: str) -> bool:
     if text.lower() not in ("true", "t", "yes", "y", "false", "f", "no", "n"):
         raise ValueError
     return text[0] in "tTyY"
 
 
-def _words(text: str) -> list[str]:
+def _parse_words(text: str) -> list[str]:
     """Return the distinct words of a list that is separated by commas or spaces. Raise ValueError if there are none."""
     if not (words := text.replace(",", " ").split()):
         raise ValueError
     return list(dict.fromkeys(words))
 
 
-def _networks(text: str) -> list[str]:
-    return [str(ipaddress.ip_network(word, strict=False)) for word in _words(text)]
+def _parse_networks(text: str) -> list[str]:
+    return [str(ipaddress.ip_network(word, strict=False)) for word in _parse_words(text)]
 
 
-def _protocol(text: str) -> str:
+def _parse_protocol(text: str) -> str:
     return {"grpc": "h2", "h2c": "h2", "http2": "h2", "http": "http1"}.get(text.lower(), text.lower())
 
 
-def _login(text: str) -> str:
+def _parse_basic_auth(text: str) -> str:
     """Return `REALM:USER:HASH` unchanged, or raise ValueError if the hash has the wrong length for its method.
 
     No password would match a hash that has lost some characters.
@@ -251,29 +251,33 @@ def _login(text: str) -> str:
     return text
 
 
-def _host_names(text: str) -> list[str]:
-    return list(dict.fromkeys(name.removesuffix(".") for name in _words(text.lower())))
+def _parse_host_names(text: str) -> list[str]:
+    return list(dict.fromkeys(name.removesuffix(".") for name in _parse_words(text.lower())))
 
 
 _BOOLEAN, _PATH = "true or false", "a path of letters, digits and /._~-"
 _LABELS: dict[str, tuple[str, Callable[[str], Any], str]] = {
-    "GROUP": ("groups", lambda text: _words(text) if text else [], "names with commas"),
-    "VHOST": ("hosts", _host_names, "up to 50 host names with commas, without wildcards"),
+    "GROUP": ("groups", lambda text: _parse_words(text) if text else [], "names with commas"),
+    "VHOST": ("hosts", _parse_host_names, "up to 50 host names with commas, without wildcards"),
     "PORT": ("port", int, "a port"),
-    "PATH": ("paths", lambda text: _words(text.removeprefix("-i ")), "up to 20 paths of letters, digits and /._~-"),
+    "PATH": (
+        "paths",
+        lambda text: _parse_words(text.removeprefix("-i ")),
+        "up to 20 paths of letters, digits and /._~-",
+    ),
     "MODE": ("mode", str.lower, "tcp or http"),
     "BACKEND_WEIGHT": ("weight", int, "a number from -10000 to 10000"),
-    "REDIRECT_TO_HTTPS": ("redirects", _is_true, _BOOLEAN),
-    "USE_HSTS": ("hsts", _is_true, _BOOLEAN),
+    "REDIRECT_TO_HTTPS": ("redirects", _parse_boolean, _BOOLEAN),
+    "USE_HSTS": ("hsts", _parse_boolean, _BOOLEAN),
     "BALANCE": ("balance", str, "roundrobin, leastconn, source, first or random"),
-    "STICKY": ("sticky", _is_true, _BOOLEAN),
-    "AUTH": ("auth", _login, "REALM:USER:HASH, with a hash from `openssl passwd -6`"),
-    "BACKEND_NETWORK_ALLOWED_ACL": ("networks", _networks, "up to 50 addresses and networks"),
+    "STICKY": ("sticky", _parse_boolean, _BOOLEAN),
+    "AUTH": ("auth", _parse_basic_auth, "REALM:USER:HASH, with a hash from `openssl passwd -6`"),
+    "BACKEND_NETWORK_ALLOWED_ACL": ("networks", _parse_networks, "up to 50 addresses and networks"),
     "HTTP_BACKEND_PROXYPASS_PATH": ("strip_prefix", str, _PATH),
     "HTTP_BACKEND_REVPROXY_PATH": ("location_prefix", str, _PATH),
     "DEPLOYMENT_GROUP": ("deployment_group", str, "a name"),
     "TIMEOUT": ("timeout", int, "a number of seconds from 1 to 86400"),
-    "BACKEND_PROTOCOL": ("protocol", _protocol, "http1, h2 or grpc, all without TLS"),
+    "BACKEND_PROTOCOL": ("protocol", _parse_protocol, "http1, h2 or grpc, all without TLS"),
 }
 """The supported labels, by their suffix after `HAPROXY_0_`.
 
@@ -285,11 +289,11 @@ PORT_LABELS = (*_LABELS, "ENABLED")
 APP_LABELS = ("GROUP", "DEPLOYMENT_GROUP")
 """The labels that can also be set for the whole app, as in `HAPROXY_GROUP`."""
 _IGNORED = "is not supported, and is ignored"
-_OF_SCRIPTS = re.compile(r"HAPROXY_(DEPLOYMENT_\w+|APP_ID)")
+_SCRIPT_LABEL = re.compile(r"HAPROXY_(DEPLOYMENT_\w+|APP_ID)")
 """Matches labels that are meant for deployment scripts. They are not reported as unsupported."""
-_PROTECTS = re.compile(r"BIND_|SSL_CERT|AUTH|USERLIST|ALLOWED|\b(deny|reject|tarpit|block|silent-drop)\b", re.I)
+_RESTRICTS_ACCESS = re.compile(r"BIND_|SSL_CERT|AUTH|USERLIST|ALLOWED|\b(deny|reject|tarpit|block|silent-drop)\b", re.I)
 """Matches the names and values of unsupported labels that may restrict access. Ignoring one could expose the app."""
-_OF_PORT = re.compile(r"HAPROXY_([0-9]{1,4})_(.*)", re.DOTALL)
+_PORT_LABEL = re.compile(r"HAPROXY_([0-9]{1,4})_(.*)", re.DOTALL)
 
 
 def has_labels(app: App) -> bool:
@@ -300,10 +304,10 @@ def labelled_ports(app: App) -> set[int]:
     """Return the ports on which the ingress listens for an app with `HAPROXY_` labels, which can override its service
     ports.
     """
-    return {route.port for route in _claimed(app) if route.port} if has_labels(app) else set()
+    return {route.port for route in _list_claiming_routes(app) if route.port} if has_labels(app) else set()
 
 
-def exposure(app: App) -> Exposure:
+def compute_exposure(app: App) -> Exposure:
     """Read an app's labels, and return a route for each enabled TCP port, together with the problems of the labels.
 
     The routes have no upstreams yet. A port with a serious problem gets a refused route.
@@ -312,22 +316,22 @@ def exposure(app: App) -> Exposure:
         # The app's ports are host ports, which several apps may have in common, so they cannot serve as service ports.
         return Exposure()
 
-    labels_by_port, problems = _labels_by_port(app)
+    labels_by_port, problems = _group_labels_by_port(app)
     routes, refused = list[IngressRoute](), list[IngressRoute]()
-    service_ports, check_protocols = app.service_ports, _check_protocols(app)
+    service_ports, check_protocols = app.service_ports, _collect_check_protocols(app)
     for index, (port, labels) in enumerate(zip(app.ports, labels_by_port, strict=True)):
         enabled_label, port_problems = labels.pop("ENABLED", None), list[LabelProblem]()
         try:
-            if enabled_label and not _is_true(app.labels[enabled_label].strip()):
+            if enabled_label and not _parse_boolean(app.labels[enabled_label].strip()):
                 continue
         except ValueError:
             port_problems.append(LabelProblem(LabelFault.BAD_VALUE, enabled_label or "", f"must be {_BOOLEAN}", index))
 
         if "tcp" in port.protocol:
-            fields = _route_fields(app, index, labels, port_problems)
+            fields = _parse_route_fields(app, index, labels, port_problems)
             fields["publishes_port"] = _publishes_port(app, index, labels)
-            route = _route(app, index, service_ports[index], check_protocols.get(index, set()), fields)
-            port_problems += _without_effect(route, labels)
+            route = _build_route(app, index, service_ports[index], check_protocols.get(index, set()), fields)
+            port_problems += _find_ineffective_labels(route, labels)
             if any(problem.ends_service for problem in port_problems):
                 refused.append(route)
             else:
@@ -350,12 +354,12 @@ def pod_problems(pod: Pod) -> list[str]:
     return []
 
 
-def shown_label(name: str) -> str:
+def sanitize_label(name: str) -> str:
     """Return a label's name in a form that is safe to print: shortened, and with `?` for unusual characters."""
     return re.sub(r"[^\w.-]", "?", name[:80])
 
 
-def _labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]:
+def _group_labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]:
     """Return the labels of each port of an app, and the problems of the labels that belong to no port.
 
     A port's labels are a mapping from suffix to full name, such as `{"VHOST": "HAPROXY_0_VHOST"}`. A label for the
@@ -364,7 +368,7 @@ def _labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]
     app_wide_labels = {suffix: f"HAPROXY_{suffix}" for suffix in APP_LABELS if f"HAPROXY_{suffix}" in app.labels}
     by_port, problems = [dict(app_wide_labels) for _ in app.ports], []
     for name in sorted(name for name in app.labels if name.startswith("HAPROXY_")):
-        if match := _OF_PORT.fullmatch(name):
+        if match := _PORT_LABEL.fullmatch(name):
             if int(match[1]) < len(by_port):
                 by_port[int(match[1])][match[2]] = name
             else:
@@ -372,12 +376,12 @@ def _labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]
                 problems.append(LabelProblem(LabelFault.NO_SUCH_PORT, name, reason))
         elif name in app_wide_labels.values() and not by_port:
             problems.append(LabelProblem(LabelFault.NO_EFFECT, name, "is ignored: the app has no port"))
-        elif name not in app_wide_labels.values() and not _OF_SCRIPTS.fullmatch(name):
+        elif name not in app_wide_labels.values() and not _SCRIPT_LABEL.fullmatch(name):
             problems.append(LabelProblem(LabelFault.UNSUPPORTED, name, _IGNORED))
     return by_port, problems
 
 
-def _check_protocols(app: App) -> dict[int, set[str]]:
+def _collect_check_protocols(app: App) -> dict[int, set[str]]:
     """Return the protocols of the app's health checks, by the index of the port that they check."""
     protocols: dict[int, set[str]] = {}
     for check in app.healthChecks:
@@ -386,7 +390,7 @@ def _check_protocols(app: App) -> dict[int, set[str]]:
     return protocols
 
 
-def _route_fields(app: App, index: int, labels: dict[str, str], problems: list[LabelProblem]) -> dict[str, Any]:
+def _parse_route_fields(app: App, index: int, labels: dict[str, str], problems: list[LabelProblem]) -> dict[str, Any]:
     """Parse the labels of one port, and return the fields of `IngressRoute` that they set.
 
     `labels` maps each label's suffix to its full name. Wrong and unsupported labels are appended to `problems`.
@@ -404,7 +408,7 @@ def _route_fields(app: App, index: int, labels: dict[str, str], problems: list[L
                 problems.append(LabelProblem(LabelFault.BAD_VALUE, name, f"must be {expected}", index))
         elif (suffix, value) in (("BIND_ADDR", "*"), ("BIND_ADDR", "0.0.0.0")):
             continue
-        elif _PROTECTS.search(f"{suffix} {value}"):
+        elif _RESTRICTS_ACCESS.search(f"{suffix} {value}"):
             reason = "is not supported, and may restrict access; remove it"
             problems.append(LabelProblem(LabelFault.MAY_RESTRICT, name, reason, index))
         else:
@@ -437,7 +441,7 @@ def _publishes_port(app: App, index: int, labels: dict[str, str]) -> bool:
     return labels["GROUP"] == f"HAPROXY_{index}_GROUP" or len(app.ports) == 1
 
 
-def _without_effect(route: IngressRoute, labels: dict[str, str]) -> Iterator[LabelProblem]:
+def _find_ineffective_labels(route: IngressRoute, labels: dict[str, str]) -> Iterator[LabelProblem]:
     """Yield a problem for each valid label that has no effect, given the other labels of its port."""
     needing_host_name = {
         "PATH": route.paths,
@@ -464,7 +468,9 @@ def _overlap(prefix: str, other: str) -> bool:
     return prefix.lower().startswith(other.lower()) or other.lower().startswith(prefix.lower().rstrip("/"))
 
 
-def _route(app: App, index: int, service_port: int, check_protocols: set[str], fields: dict[str, Any]) -> IngressRoute:
+def _build_route(
+    app: App, index: int, service_port: int, check_protocols: set[str], fields: dict[str, Any]
+) -> IngressRoute:
     """Return the route of one port, with the `fields` that its labels set and with defaults for the others."""
     defaults: dict[str, Any] = {
         "port": service_port or None,
@@ -475,21 +481,21 @@ def _route(app: App, index: int, service_port: int, check_protocols: set[str], f
     return IngressRoute(app.id, index, instances=app.instances, **defaults | fields)
 
 
-def _claimed(app: App) -> tuple[IngressRoute, ...]:
+def _list_claiming_routes(app: App) -> tuple[IngressRoute, ...]:
     """Return all routes of an app that hold claims, which includes the refused ones."""
-    exposed = exposure(app)
+    exposed = compute_exposure(app)
     return exposed.routes + exposed.refused
 
 
-def new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tuple[str, str]]:
+def find_new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tuple[str, str]]:
     """Yield (app id, reason) for each wrong label with which a change would stop a port from being served.
 
     `changed` has the old and the new definition of each app. Only ports in the groups `external` and `internal` count.
     Another group may belong to a different load balancer, which supports more labels.
     """
     for old, new in changed:
-        if old and old.labels != new.labels and (new_exposure := exposure(new)).refused:
-            served_before = {route.index for route in exposure(old).routes}
+        if old and old.labels != new.labels and (new_exposure := compute_exposure(new)).refused:
+            served_before = {route.index for route in compute_exposure(old).routes}
             refused_now = {
                 route.index for route in new_exposure.refused if USUAL_GROUPS.intersection(route.groups or [INTERNAL])
             }
@@ -498,7 +504,7 @@ def new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tuple[str
                     yield new.id, problem.sentence
 
 
-def new_conflicts(
+def find_new_conflicts(
     changed: Iterable[tuple[App | None, App]], apps: Iterable[App], is_own: Callable[[str], bool]
 ) -> Iterator[tuple[str, str]]:
     """Yield (app id, reason) for each claim that a change adds although another of `apps` holds it.
@@ -507,7 +513,7 @@ def new_conflicts(
     given id. Two apps can share a host name (with different paths) or a deployment group only if the user may change
     both.
     """
-    new_claims = [new_claim for old, new in changed for new_claim in _new_claims(old, new)]
+    new_claims = [new_claim for old, new in changed for new_claim in _find_new_claims(old, new)]
     if not new_claims:
         return
 
@@ -515,8 +521,8 @@ def new_conflicts(
     holders: dict[IngressClaim, dict[object, str]] = {}
     # For each claimed name, whatever the path, the first claim and app that the user may not change.
     foreign_by_name: dict[str, tuple[IngressClaim, str]] = {}
-    for route in (route for app in apps for route in _claimed(app)):
-        for claim in _with_group(route):
+    for route in (route for app in apps for route in _list_claiming_routes(app)):
+        for claim in _claims_including_group(route):
             holders.setdefault(claim, {}).setdefault(route.owner, route.app)
             if not is_own(route.app):
                 foreign_by_name.setdefault(claim.name, (claim, route.app))
@@ -530,16 +536,20 @@ def new_conflicts(
             yield route.app, f"{held} belongs to {holder}"
 
 
-def _new_claims(old: App | None, new: App) -> Iterator[tuple[IngressClaim, IngressRoute]]:
+def _find_new_claims(old: App | None, new: App) -> Iterator[tuple[IngressClaim, IngressRoute]]:
     """Yield each claim of the new definition, with its route, that the old definition did not hold as the same
     owner.
     """
-    held = {(claim, route.owner) for route in (_claimed(old) if old else ()) for claim in _with_group(route)}
-    for route in _claimed(new):
-        yield from ((claim, route) for claim in _with_group(route) if (claim, route.owner) not in held)
+    held = {
+        (claim, route.owner)
+        for route in (_list_claiming_routes(old) if old else ())
+        for claim in _claims_including_group(route)
+    }
+    for route in _list_claiming_routes(new):
+        yield from ((claim, route) for claim in _claims_including_group(route) if (claim, route.owner) not in held)
 
 
-def _with_group(route: IngressRoute) -> set[IngressClaim]:
+def _claims_including_group(route: IngressRoute) -> set[IngressClaim]:
     """Return a route's claims, plus a claim to its deployment group if it has one."""
     parent, group, index = route.owner
     return route.claims | ({IngressClaim(f"deployment group {parent}/{group}", f":{index}")} if group else set())

@@ -120,12 +120,12 @@ def job_json(value: JobSpec | JobSchedule) -> dict[str, Any]:
     return shown
 
 
-def job_app(job: JobSpec) -> App:
+def make_job_app(job: JobSpec) -> App:
     """Return the app whose instance would be this job's task. The job must already have passed `admit_job`."""
-    return parse_app(app_form(job))
+    return parse_app(make_app_form(job))
 
 
-def app_form(job: JobSpec) -> dict[str, Any]:
+def make_app_form(job: JobSpec) -> dict[str, Any]:
     """Return the JSON of the app that is equivalent to a job's task."""
     run = _without_nulls(job.run)
     common_fields = "cpus mem disk gpus cmd args user env secrets networks taskKillGracePeriodSeconds"

@@ -16,18 +16,18 @@ from mesosctl.shared.marathon_model.admission import COMMENTS, Setup, admit
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app_parser import parse_app
 from mesosctl.shared.marathon_model.errors import InvalidJson, ValidationError, Violation
-from mesosctl.shared.marathon_model.job import JobSchedule, JobSpec, app_form, job_app
+from mesosctl.shared.marathon_model.job import JobSchedule, JobSpec, make_app_form, make_job_app
 from mesosctl.shared.marathon_model.json_reader import read
-from mesosctl.shared.marathon_model.mistakes.vocabulary import job_field_advice
-from mesosctl.shared.marathon_model.validation import NAME, NO_COMMAND, numbers
-from mesosctl.shared.marathon_model.validation_limits import excess
+from mesosctl.shared.marathon_model.mistakes.vocabulary import suggest_job_field
+from mesosctl.shared.marathon_model.validation import NAME, NO_COMMAND, range_violations
+from mesosctl.shared.marathon_model.validation_limits import find_excess
 
 _LONGEST_ID = 198
 _READ_ONLY = re.compile(r"/(activeRuns|history|historySummary|nextRunAt|schedules\(\d+\)/nextRunAt)")
 """Matches the fields that Marathon adds when it shows a job. A client may send them back."""
 _REFUSED = {"/dependencies": "dependencies between jobs are not supported; run the steps in one command"}
 _MINIMA = {"cpus": 0.01, "mem": 32, "maxLaunchDelay": 1}
-_PLACES = {
+_JOB_PATHS = {
     "/container/volumes": "/run/volumes",
     "/container/docker": "/run/{image}",
     "/container": "/run/{image}",
@@ -48,18 +48,22 @@ def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
     check.
     """
     job = read(raw, JobSpec)
-    if too_large := excess(job, setup.limits, old):
+    if too_large := find_excess(job, setup.limits, old):
         raise ValidationError(*too_large)
 
-    violations = [*_unknown(raw, msgspec.to_builtins(job), ""), *_violations(job)]
-    form = app_form(job)
+    violations = [*_find_unknown_fields(raw, msgspec.to_builtins(job), ""), *_check_job_rules(job)]
+    form = make_app_form(job)
     parse = partial(parse_app, form, network_name=setup.network_name)
     try:
-        admit("app", form, parse, setup, job_app(old) if old else None)
+        admit("app", form, parse, setup, make_job_app(old) if old else None)
     except (InvalidJson, ValidationError) as error:
         # A job has its own rules for ids, and stricter minimums, so do not report those fields a second time.
         reported_paths = {"/run/id", *(violation.path for violation in violations)}
-        violations += [violation for violation in in_job(job, error.violations) if violation.path not in reported_paths]
+        violations += [
+            violation
+            for violation in translate_app_violations(job, error.violations)
+            if violation.path not in reported_paths
+        ]
     if violations:
         raise ValidationError(*violations)
 
@@ -72,12 +76,15 @@ def admit_schedule(raw: object) -> JobSchedule:
     wrong.
     """
     schedule = read(raw, JobSchedule)
-    if violations := [*_unknown(raw, msgspec.to_builtins(schedule), ""), *_schedule_violations(schedule, "")]:
+    if violations := [
+        *_find_unknown_fields(raw, msgspec.to_builtins(schedule), ""),
+        *_check_schedule_rules(schedule, ""),
+    ]:
         raise ValidationError(*violations)
     return schedule
 
 
-def in_job(job: JobSpec, violations: Iterable[Violation]) -> list[Violation]:
+def translate_app_violations(job: JobSpec, violations: Iterable[Violation]) -> list[Violation]:
     """Return the violations of a job's equivalent app, with their paths changed to those of the job's own fields."""
     return [
         _NO_COMMAND if violation == NO_COMMAND else _replace(violation, path=job_field(job, violation.path))
@@ -87,33 +94,33 @@ def in_job(job: JobSpec, violations: Iterable[Violation]) -> list[Violation]:
 
 def job_field(job: JobSpec, app_field: str) -> str:
     """Return the path in the job that corresponds to the path `app_field` in its equivalent app."""
-    prefix = next((prefix for prefix in _PLACES if app_field.startswith(prefix)), "")
-    job_prefix = _PLACES.get(prefix, "/run").format(image="ucr" if job.run.ucr else "docker")
+    prefix = next((prefix for prefix in _JOB_PATHS if app_field.startswith(prefix)), "")
+    job_prefix = _JOB_PATHS.get(prefix, "/run").format(image="ucr" if job.run.ucr else "docker")
     return (job_prefix + app_field.removeprefix(prefix)).rstrip("/")
 
 
-def _violations(job: JobSpec) -> Iterator[Violation]:
+def _check_job_rules(job: JobSpec) -> Iterator[Violation]:
     """Yield the violations of the rules that apply only to jobs, and not to apps."""
     if len(job.id) > _LONGEST_ID or not all(map(NAME.fullmatch, job.id.split("."))):
         rule = "must be names of lower-case letters, digits and inner dashes, separated by dots"
         yield Violation("/id", f"{rule}, with at most {_LONGEST_ID} characters")
-    yield from numbers(job.run, _MINIMA, "/run")
-    yield from numbers(job.run.restart, {"activeDeadlineSeconds": 0}, "/run/restart")
+    yield from range_violations(job.run, _MINIMA, "/run")
+    yield from range_violations(job.run.restart, {"activeDeadlineSeconds": 0}, "/run/restart")
     if job.run.docker and job.run.ucr:
         yield Violation("/run/ucr", "cannot be combined with docker")
     if len(job.schedules) > 1:
         yield Violation("/schedules", "a job has at most one schedule")
     for index, schedule in enumerate(job.schedules):
-        yield from _schedule_violations(schedule, f"/schedules({index})")
+        yield from _check_schedule_rules(schedule, f"/schedules({index})")
 
 
-def _schedule_violations(schedule: JobSchedule, path: str) -> Iterator[Violation]:
+def _check_schedule_rules(schedule: JobSchedule, path: str) -> Iterator[Violation]:
     if len(schedule.id) > _LONGEST_ID or not NAME.fullmatch(schedule.id):
         yield Violation(f"{path}/id", "must be a name of lower-case letters, digits and inner dashes")
-    yield from numbers(schedule, {"startingDeadlineSeconds": 1}, path)
+    yield from range_violations(schedule, {"startingDeadlineSeconds": 1}, path)
 
 
-def _unknown(raw: object, known: object, path: str) -> Iterator[Violation]:
+def _find_unknown_fields(raw: object, known: object, path: str) -> Iterator[Violation]:
     """Yield a violation for each field of the client's JSON that parsing has dropped.
 
     `raw` is what the client sent, and `known` is the parsed struct, converted back to JSON. Both are at `path` in the
@@ -121,13 +128,13 @@ def _unknown(raw: object, known: object, path: str) -> Iterator[Violation]:
     """
     if isinstance(raw, list) and isinstance(known, list | tuple):
         for index, (item, known_item) in enumerate(zip(raw, known, strict=True)):
-            yield from _unknown(item, known_item, f"{path}({index})")
+            yield from _find_unknown_fields(item, known_item, f"{path}({index})")
     elif isinstance(raw, dict) and isinstance(known, dict):
         for name, value in raw.items():
             field_path = f"{path}/{name}"
             if name in known:
-                yield from _unknown(value, known[name], field_path)
+                yield from _find_unknown_fields(value, known[name], field_path)
             elif field_path in _REFUSED:
                 yield from [Violation(field_path, _REFUSED[field_path])] if value else ()
             elif value is not None and not name.startswith(COMMENTS) and not _READ_ONLY.fullmatch(field_path):
-                yield Violation(field_path, "is not a known field", Code.UNKNOWN_FIELD, job_field_advice(name, known))
+                yield Violation(field_path, "is not a known field", Code.UNKNOWN_FIELD, suggest_job_field(name, known))

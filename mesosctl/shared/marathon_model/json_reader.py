@@ -38,7 +38,10 @@ def read(raw: object, form: type[Read]) -> Read:
 
     Raise InvalidJson with the first error in each top-level field.
     """
-    normalized, errors_by_field = _enumerations(form).corrected(_tidy(raw)), dict[str, Violation]()
+    normalized, errors_by_field = (
+        _get_form_enumerations(form).correct_case(_normalize_json(raw)),
+        dict[str, Violation](),
+    )
 
     # msgspec stops at the first error. To find the others, remove the faulty top-level field and try again.
     while True:
@@ -46,7 +49,7 @@ def read(raw: object, form: type[Read]) -> Read:
             struct = msgspec.convert(normalized, form)
             break
         except msgspec.ValidationError as error:
-            violation = _place(str(error))
+            violation = _translate_error(str(error))
 
         field = re.split(r"[/(]", violation.path)[1]
         errors_by_field.setdefault(field, violation)
@@ -75,15 +78,15 @@ class _Enumerations:
             if isinstance(kind, msgspec.inspect.LiteralType):
                 self._words |= {str(value).lower(): str(value) for value in kind.values}
             elif isinstance(kind, msgspec.inspect.StructType):
-                by_field = ((field.encode_name, _in_type(field.type)) for field in kind.fields)
+                by_field = ((field.encode_name, _collect_enumerations(field.type)) for field in kind.fields)
                 self._fields |= {name: enumerations for name, enumerations in by_field if enumerations}
             elif isinstance(kind, msgspec.inspect.VarTupleType):
-                self._items = _in_type(kind.item_type) or None
+                self._items = _collect_enumerations(kind.item_type) or None
 
     def __bool__(self) -> bool:
         return bool(self._words or self._fields or self._items)
 
-    def corrected(self, value: object) -> object:
+    def correct_case(self, value: object) -> object:
         """Return the JSON value with each enumerated value spelled as the form spells it.
 
         Lists and objects are changed in place.
@@ -92,34 +95,34 @@ class _Enumerations:
             return self._words.get(value.lower(), value)
         if isinstance(value, dict):
             for name in value.keys() & self._fields.keys():
-                value[name] = self._fields[name].corrected(value[name])
+                value[name] = self._fields[name].correct_case(value[name])
         elif isinstance(value, list) and self._items:
-            value[:] = map(self._items.corrected, value)
+            value[:] = map(self._items.correct_case, value)
         return value
 
 
-def _in_type(kind: msgspec.inspect.Type) -> _Enumerations:
+def _collect_enumerations(kind: msgspec.inspect.Type) -> _Enumerations:
     """Return the enumerated values of a type, or of all its members if it is a union."""
     return _Enumerations(*(kind.types if isinstance(kind, msgspec.inspect.UnionType) else (kind,)))
 
 
 @cache
-def _enumerations(form: type) -> _Enumerations:
-    return _in_type(msgspec.inspect.type_info(form))
+def _get_form_enumerations(form: type) -> _Enumerations:
+    return _collect_enumerations(msgspec.inspect.type_info(form))
 
 
-def _tidy(value: object, depth: int = 0) -> object:
+def _normalize_json(value: object, depth: int = 0) -> object:
     """Return a copy of the JSON without null fields, and with whole floats such as 2.0 as integers."""
     if depth > _DEEPEST:
         raise InvalidJson(Violation("/", "is nested too deeply"))
     if isinstance(value, dict):
-        return {key: _tidy(item, depth + 1) for key, item in value.items() if item is not None}
+        return {key: _normalize_json(item, depth + 1) for key, item in value.items() if item is not None}
     if isinstance(value, list):
-        return [_tidy(item, depth + 1) for item in value]
+        return [_normalize_json(item, depth + 1) for item in value]
     return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
-def _place(message: str) -> Violation:
+def _translate_error(message: str) -> Violation:
     """Turn an error message of msgspec into a violation with Marathon's style of path and its error key.
 
     For example, the location `$.ports[0].name` becomes `/ports(0)/name`.

@@ -11,28 +11,30 @@ from collections.abc import Callable
 
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App
-from mesosctl.shared.marathon_model.deployment_groups import group_names, new_rivalries
+from mesosctl.shared.marathon_model.deployment_groups import find_new_rivalries, list_deployment_groups
 from mesosctl.shared.marathon_model.errors import Violation
-from mesosctl.shared.marathon_model.group import Group, apps, run_specs, touched
-from mesosctl.shared.marathon_model.ingress import new_conflicts, new_outages
-from mesosctl.shared.marathon_model.names import taken_names
+from mesosctl.shared.marathon_model.group import Group, collect_apps, collect_run_specs, find_touched_specs
+from mesosctl.shared.marathon_model.ingress import find_new_conflicts, find_new_outages
+from mesosctl.shared.marathon_model.names import find_taken_names
 
 
-def ingress_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool], has_ingress: bool) -> list[Violation]:
+def find_ingress_conflicts(
+    old: Group, new: Group, *, is_own: Callable[[str], bool], has_ingress: bool
+) -> list[Violation]:
     """Return a violation for each host name or service port that the change would take from another app.
 
     If the cluster has an ingress (its load balancer), also report wrong labels that would stop it from serving an app,
     and apps that would lose a name to another app of their blue-green deployment group.
     """
     changed: list[tuple[App | None, App]] = []
-    for before, after in touched(old, new).values():
+    for before, after in find_touched_specs(old, new).values():
         if isinstance(after, App):
             changed.append((before if isinstance(before, App) else None, after))
 
-    taken = dict.fromkeys(new_conflicts(changed, apps(new).values(), is_own))
-    outages = dict.fromkeys(new_outages(changed) if has_ingress else ())
-    if has_ingress and any(group_names(app) for _, app in changed):
-        taken |= dict.fromkeys(new_rivalries(apps(old).values(), apps(new).values()))
+    taken = dict.fromkeys(find_new_conflicts(changed, collect_apps(new).values(), is_own))
+    outages = dict.fromkeys(find_new_outages(changed) if has_ingress else ())
+    if has_ingress and any(list_deployment_groups(app) for _, app in changed):
+        taken |= dict.fromkeys(find_new_rivalries(collect_apps(old).values(), collect_apps(new).values()))
 
     return [
         Violation("/labels", f"{id} cannot be exposed: {reason}", code, id=id)
@@ -41,10 +43,10 @@ def ingress_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool], 
     ]
 
 
-def dns_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool]) -> list[Violation]:
+def find_dns_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool]) -> list[Violation]:
     """Return a violation for each DNS name or VIP that the change would take from another app or pod."""
-    changed = [(before, after) for before, after in touched(old, new).values() if after is not None]
+    changed = [(before, after) for before, after in find_touched_specs(old, new).values() if after is not None]
     return [
         Violation("/id", f"{id} cannot have the name {name}: it belongs to {holder}", Code.NAME_TAKEN, id=id)
-        for id, name, holder in dict.fromkeys(taken_names(changed, run_specs(new).values(), is_own))
+        for id, name, holder in dict.fromkeys(find_taken_names(changed, collect_run_specs(new).values(), is_own))
     ]

@@ -22,7 +22,7 @@ import msgspec
 from msgspec import Meta
 
 from mesosctl.shared.marathon_model.app import App, PortDefinition, PortMapping
-from mesosctl.shared.marathon_model.group import ROOT, RunSpec, below, parent
+from mesosctl.shared.marathon_model.group import ROOT, RunSpec, is_below, parent
 from mesosctl.shared.marathon_model.ingress import PortNumber, Upstream
 from mesosctl.shared.marathon_model.pod import PodEndpoint
 
@@ -32,11 +32,11 @@ VIP_DOMAIN = "marathon.l4lb.thisdcos.directory"
 _MENTION = re.compile(r"\.mesos(?![\w-]|\.\w)|\.thisdcos\.directory")
 """Matches the end of a name in one of the cluster's DNS zones. It does not match `org.apache.mesos.Main`."""
 _LABEL = r"[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?"
-_LONGEST = 150
+_LONGEST_NAME = 150
 """The longest name without its domain. It leaves room for a port's name and the domain in the 253 characters of DNS."""
 _NAME = re.compile(rf"\A{_LABEL}(?:\.{_LABEL})*\Z")
 DnsLabel = Annotated[str, Meta(pattern=rf"\A{_LABEL}\Z")]
-RelativeName = Annotated[str, Meta(pattern=_NAME.pattern, max_length=_LONGEST)]
+RelativeName = Annotated[str, Meta(pattern=_NAME.pattern, max_length=_LONGEST_NAME)]
 _LONGEST_LABEL = 63
 _LONGEST_TOP_GROUP = 24
 """How many characters of the top group a shortened name keeps."""
@@ -148,29 +148,29 @@ def port_field(spec: RunSpec, index: int) -> str:
     return "/containers"
 
 
-def label(text: str) -> str:
+def make_dns_label(text: str) -> str:
     """Turn a text into one DNS label, such as `web.shop` into `web-shop`.
 
     The label is truncated if it is too long. It is empty if the text has no usable characters.
     """
-    return _dashed(text)[:_LONGEST_LABEL].rstrip("-")
+    return _dashify(text)[:_LONGEST_LABEL].rstrip("-")
 
 
-def _dashed(text: str) -> str:
+def _dashify(text: str) -> str:
     """Return the text in lower case, with dashes for dots and underscores, and without other special characters."""
     return re.sub(r"[^a-z0-9-]", "", re.sub(r"[._]", "-", text.lower())).strip("-")
 
 
-def _dotted(id: str) -> str:
+def _reverse_id(id: str) -> str:
     """Return the segments of an id in reverse order, joined by dots: `/shop/web` becomes `web.shop`."""
     return ".".join(reversed(id.strip("/").split("/")))
 
 
 def _is_name(text: str) -> bool:
-    return len(text) <= _LONGEST and bool(_NAME.match(text))
+    return len(text) <= _LONGEST_NAME and bool(_NAME.match(text))
 
 
-def _digest(text: str, length: int) -> str:
+def _hash_text(text: str, length: int) -> str:
     """Return the first `length` characters of the text's SHA-1 hash in z-base-32."""
     digest = hashlib.sha1(text.encode(), usedforsecurity=False).digest()
     return base64.b32encode(digest).decode()[:length].translate(_Z_BASE_32)
@@ -187,12 +187,12 @@ def app_names(id: str) -> tuple[str, ...]:
     If the name with dashes is too long, it is shortened as in `web-of-a-long-na-HASH-shop`. The hash of the id keeps it
     unique. It still ends with the top group, so that it cannot be a name of another top group.
     """
-    dashed = _dashed(_dotted(id))
+    dashed = _dashify(_reverse_id(id))
     if is_shortened(id):
-        top_group = _dashed(id.split("/")[1])[-_LONGEST_TOP_GROUP:].lstrip("-") if parent(id) != ROOT else ""
-        suffix = f"-{_digest(id, 10)}-{top_group}".rstrip("-")
+        top_group = _dashify(id.split("/")[1])[-_LONGEST_TOP_GROUP:].lstrip("-") if parent(id) != ROOT else ""
+        suffix = f"-{_hash_text(id, 10)}-{top_group}".rstrip("-")
         dashed = dashed[: _LONGEST_LABEL - len(suffix)].rstrip("-") + suffix
-    return tuple(filter(_is_name, dict.fromkeys((dashed, _dotted(id)))))
+    return tuple(filter(_is_name, dict.fromkeys((dashed, _reverse_id(id)))))
 
 
 def keeps_cut_name(spec: RunSpec) -> bool:
@@ -206,7 +206,7 @@ def keeps_cut_name(spec: RunSpec) -> bool:
 
 def names_of(spec: RunSpec) -> tuple[str, ...]:
     """Return the DNS names that an app or a pod asks for, without the domain."""
-    truncated_names = (label(_dotted(spec.id)),) if keeps_cut_name(spec) else ()
+    truncated_names = (make_dns_label(_reverse_id(spec.id)),) if keeps_cut_name(spec) else ()
     return (*truncated_names, *app_names(spec.id))
 
 
@@ -216,13 +216,13 @@ def task_name(app_id: str, task_id: str, agent_id: str) -> str:
 
     It consists of the app's name, a hash of the task's id, and the last part of the agent's id.
     """
-    suffix = f"-{_digest(task_id, 5)}-{label(agent_id.rpartition('-')[2])[:20]}"
-    return label(label(_dotted(app_id))[: _LONGEST_LABEL - len(suffix)] + suffix)
+    suffix = f"-{_hash_text(task_id, 5)}-{make_dns_label(agent_id.rpartition('-')[2])[:20]}"
+    return make_dns_label(make_dns_label(_reverse_id(app_id))[: _LONGEST_LABEL - len(suffix)] + suffix)
 
 
 def vip_labels(spec: RunSpec) -> tuple[list[VipLabel], list[str]]:
     """Return the valid VIPs of an app or a pod, and a message for each of its invalid VIP labels."""
-    parsed = list(_read_vips(spec))
+    parsed = list(_parse_vip_labels(spec))
     return [vip for vip in parsed if isinstance(vip, VipLabel)], [
         str(vip) for vip in parsed if isinstance(vip, VipFault)
     ]
@@ -250,10 +250,10 @@ def _mentions_a_name(value: object) -> bool:
 
 
 def vip_faults(spec: RunSpec) -> Iterator[VipFault]:
-    return (vip for vip in _read_vips(spec) if isinstance(vip, VipFault))
+    return (vip for vip in _parse_vip_labels(spec) if isinstance(vip, VipFault))
 
 
-def _read_vips(spec: RunSpec) -> Iterator[VipLabel | VipFault]:
+def _parse_vip_labels(spec: RunSpec) -> Iterator[VipLabel | VipFault]:
     """Yield a `VipLabel` or a `VipFault` for each label of a port whose key begins with `VIP`."""
     for index, port in enumerate(ports_of(spec)):
         for key in sorted(key for key in port.labels if key.upper().startswith("VIP")):
@@ -271,7 +271,7 @@ def _read_vips(spec: RunSpec) -> Iterator[VipLabel | VipFault]:
                 yield VipLabel(name, int(number), f"/{path.lstrip('/')}", index)
 
 
-def foreign_vips(old: RunSpec | None, new: RunSpec, is_own: Callable[[str], bool]) -> Iterator[VipLabel]:
+def find_foreign_vips(old: RunSpec | None, new: RunSpec, is_own: Callable[[str], bool]) -> Iterator[VipLabel]:
     """Yield the VIPs that a change adds although their paths are outside the groups that the user may change.
 
     `is_own` says whether the user may change a path. The app's own id without slashes is always allowed: for the app
@@ -283,7 +283,7 @@ def foreign_vips(old: RunSpec | None, new: RunSpec, is_own: Callable[[str], bool
             yield vip
 
 
-def claims(spec: RunSpec) -> set[NameClaim]:
+def collect_name_claims(spec: RunSpec) -> set[NameClaim]:
     """Return the claims of an app or a pod to its DNS names and VIPs.
 
     A DNS name belongs to one app. A VIP can be shared by apps of the same group, such as a blue and a green version.
@@ -293,12 +293,12 @@ def claims(spec: RunSpec) -> set[NameClaim]:
 
     vip_claims: set[NameClaim] = set()
     for vip in vip_labels(spec)[0]:
-        is_foreign = vip.path != top_group and not below(top_group, vip.path)
+        is_foreign = vip.path != top_group and not is_below(top_group, vip.path)
         vip_claims.add(NameClaim(f"{vip.name}.{VIP_DOMAIN}", spec.id, (parent(spec.id), vip.path), is_foreign))
     return dns_claims | vip_claims
 
 
-def lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
+def find_lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
     """Decide who gets each name that several apps claim, and return the losers as {app id: {name: id of the winner}}.
 
     Such conflicts date from before the cluster had DNS names. The result depends only on the definitions, so a name
@@ -309,12 +309,15 @@ def lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
     """
     holders, lost = dict[str, NameClaim](), dict[str, dict[str, str]]()
     all_specs = list(specs)
-    all_claims, task_owners = (claim for spec in all_specs for claim in claims(spec)), _task_owners(all_specs)
+    all_claims, task_owners = (
+        (claim for spec in all_specs for claim in collect_name_claims(spec)),
+        _index_by_task_prefix(all_specs),
+    )
 
     for claim in sorted(
         all_claims, key=lambda candidate: (candidate.is_foreign, -candidate.app.count("/"), candidate.app, candidate)
     ):
-        if owner := _task_owner(claim, task_owners):
+        if owner := _find_task_owner(claim, task_owners):
             lost.setdefault(claim.app, {})[claim.name] = owner
             continue
         holder = holders.setdefault(claim.name, claim)
@@ -323,7 +326,7 @@ def lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
     return lost
 
 
-def taken_names(
+def find_taken_names(
     changed: Iterable[tuple[RunSpec | None, RunSpec]], specs: Iterable[RunSpec], is_own: Callable[[str], bool]
 ) -> Iterator[tuple[str, str, str]]:
     """Yield (app id, name, id of the holder) for each name that a change claims although another of `specs` has it.
@@ -331,7 +334,11 @@ def taken_names(
     `changed` has the old and the new definition of each app. `is_own` says whether the user may change the app with a
     given id. Two apps can share a VIP only if the user may change both.
     """
-    new_claims = [claim for old, new in changed for claim in sorted(claims(new) - (claims(old) if old else set()))]
+    new_claims = [
+        claim
+        for old, new in changed
+        for claim in sorted(collect_name_claims(new) - (collect_name_claims(old) if old else set()))
+    ]
     if not new_claims:
         return
 
@@ -340,25 +347,25 @@ def taken_names(
     holders: dict[str, dict[tuple[str, ...], str]] = {}
     # For each name, the first app that has it and that the user may not change.
     foreign_holders: dict[str, str] = {}
-    for claim in (claim for spec in all_specs for claim in sorted(claims(spec))):
+    for claim in (claim for spec in all_specs for claim in sorted(collect_name_claims(spec))):
         holders.setdefault(claim.name, {}).setdefault(claim.sharing, claim.app)
         if not is_own(claim.app):
             foreign_holders.setdefault(claim.name, claim.app)
 
-    task_owners = _task_owners(all_specs)
+    task_owners = _index_by_task_prefix(all_specs)
     for new_claim in new_claims:
         rivals = (app for sharing, app in holders.get(new_claim.name, {}).items() if sharing != new_claim.sharing)
-        candidates = chain(rivals, (foreign_holders.get(new_claim.name), _task_owner(new_claim, task_owners)))
+        candidates = chain(rivals, (foreign_holders.get(new_claim.name), _find_task_owner(new_claim, task_owners)))
         if holder := next((app for app in candidates if app and app != new_claim.app), None):
             yield new_claim.app, new_claim.name, holder
 
 
-def _task_owners(specs: Iterable[RunSpec]) -> dict[str, str]:
+def _index_by_task_prefix(specs: Iterable[RunSpec]) -> dict[str, str]:
     """Return the ids of apps and pods, by the prefix with which the DNS names of their tasks begin."""
-    return {label(_dotted(spec.id))[:_KEPT_IN_TASK_NAME].rstrip("-"): spec.id for spec in specs}
+    return {make_dns_label(_reverse_id(spec.id))[:_KEPT_IN_TASK_NAME].rstrip("-"): spec.id for spec in specs}
 
 
-def _task_owner(claim: NameClaim, owners: dict[str, str]) -> str | None:
+def _find_task_owner(claim: NameClaim, owners: dict[str, str]) -> str | None:
     """Return the id of an app in another top group whose task could have the claimed name, or None.
 
     `owners` is the result of `_index_by_task_prefix`.

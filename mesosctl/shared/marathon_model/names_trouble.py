@@ -61,7 +61,7 @@ class NamesFinding(NamedTuple):
     message: str
 
 
-def findings_of(status: Mapping[str, Any]) -> tuple[NamesFinding, ...]:
+def parse_findings(status: Mapping[str, Any]) -> tuple[NamesFinding, ...]:
     """Return the problems in a decoded `status.json`, the most serious first.
 
     Releases before 0.4 report only their most serious problem, in the field `trouble`.

@@ -32,7 +32,7 @@ Json = dict[str, Any]
 _PLAIN = frozenset({str, int, bool})
 _EMPTY: tuple[object, ...] = ("", (), {})
 
-_ALWAYS: dict[type[msgspec.Struct], frozenset[str]] = {
+_ALWAYS_WRITTEN: dict[type[msgspec.Struct], frozenset[str]] = {
     App: frozenset({"executor", "labels", "networks", "portDefinitions"}),
     Container: frozenset({"volumes", "portMappings"}),
     Docker: frozenset({"parameters"}),
@@ -46,12 +46,12 @@ _ALWAYS: dict[type[msgspec.Struct], frozenset[str]] = {
 
 def app_json(app: App) -> Json:
     """Return the app as in `GET /v2/apps/{id}`, without the state of its instances."""
-    return _struct(app)
+    return _encode_struct(app)
 
 
 def pod_json(pod: Pod) -> Json:
     """Return the pod as in `GET /v2/pods/{id}`."""
-    return _struct(msgspec.structs.replace(pod, versionInfo=None))
+    return _encode_struct(msgspec.structs.replace(pod, versionInfo=None))
 
 
 def group_json(group: Group) -> Json:
@@ -66,7 +66,7 @@ def group_json(group: Group) -> Json:
     }
 
 
-def _value(value: object) -> object:
+def _encode_value(value: object) -> object:
     """Return the JSON form of any value in a definition.
 
     A constraint becomes a list. A few structs lose fields that are redundant, or that are only for Marathon's own use.
@@ -80,7 +80,7 @@ def _value(value: object) -> object:
         return [value.fieldName, value.operator] + ([] if value.value is None else [value.value])
 
     if isinstance(value, msgspec.Struct):
-        fields = _struct(value)
+        fields = _encode_struct(value)
         if isinstance(value, AppHealthCheck) and value.ipProtocol == "IPv4":
             del fields["ipProtocol"]
         elif isinstance(value, HttpCheck | TcpCheck) and value.port is not None:
@@ -92,24 +92,24 @@ def _value(value: object) -> object:
         return fields
 
     if isinstance(value, tuple):
-        return [_value(item) for item in value]
+        return [_encode_value(item) for item in value]
     if isinstance(value, dict):
-        return {key: _value(item) for key, item in value.items()}
+        return {key: _encode_value(item) for key, item in value.items()}
     raise TypeError(kind)
 
 
-def _struct(struct: msgspec.Struct) -> Json:
+def _encode_struct(struct: msgspec.Struct) -> Json:
     """Return the fields of a struct as JSON, without those that are None or that may be left out when empty."""
-    omittable = _implied_if_empty(type(struct))
+    omittable = _find_omittable_fields(type(struct))
     fields = {}
     for name, value in zip(struct.__struct_fields__, msgspec.structs.astuple(struct), strict=True):
         if value or (value is not None and name not in omittable):
-            fields[name] = _value(value)
+            fields[name] = _encode_value(value)
     return fields
 
 
 @cache
-def _implied_if_empty(kind: type[msgspec.Struct]) -> frozenset[str]:
+def _find_omittable_fields(kind: type[msgspec.Struct]) -> frozenset[str]:
     """Return the names of the fields of a struct type that may be left out if they are empty.
 
     Only a field whose default is empty qualifies. Any other would get its default when a client sends the definition
@@ -120,4 +120,4 @@ def _implied_if_empty(kind: type[msgspec.Struct]) -> frozenset[str]:
         for field in msgspec.structs.fields(kind)
     }
     empty_by_default = frozenset(name for name, default in defaults.items() if default in _EMPTY)
-    return empty_by_default - _ALWAYS.get(kind, frozenset())
+    return empty_by_default - _ALWAYS_WRITTEN.get(kind, frozenset())

@@ -11,17 +11,25 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any
 
-from mesosctl.shared.marathon_model.admission import Setup, reservation_violation
+from mesosctl.shared.marathon_model.admission import Setup, make_reservation_violation
 from mesosctl.shared.marathon_model.answers.verdict import Change, Verdict
 from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.app_parser import parse_app
 from mesosctl.shared.marathon_model.consequences import ClusterServices
-from mesosctl.shared.marathon_model.edits import TreeDraft, requests_of
+from mesosctl.shared.marathon_model.edits import TreeDraft, split_into_requests
 from mesosctl.shared.marathon_model.errors import ModelError, ValidationError, Violation
-from mesosctl.shared.marathon_model.group import ROOT, Group, RunSpec, find_group, find_spec, put_all, touched
+from mesosctl.shared.marathon_model.group import (
+    ROOT,
+    Group,
+    RunSpec,
+    find_group,
+    find_spec,
+    find_touched_specs,
+    put_all,
+)
 from mesosctl.shared.marathon_model.group_parser import parse_pod
 from mesosctl.shared.marathon_model.job_admission import admit_job
-from mesosctl.shared.marathon_model.name_conflicts import dns_conflicts, ingress_conflicts
+from mesosctl.shared.marathon_model.name_conflicts import find_dns_conflicts, find_ingress_conflicts
 from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.service_ports import keep_service_ports
 from mesosctl.shared.marathon_model.validation import validate_group
@@ -31,7 +39,7 @@ _LENIENT = Setup("default", ("gpu_resources",), apache_mesos=True, secrets=True)
 _NO_SERVICES = ClusterServices()
 
 
-def preview(
+def preview_change(
     change: Change,
     stored: Iterable[dict[str, Any]],
     setup: Setup | None = None,
@@ -44,14 +52,14 @@ def preview(
     model does not accept is only checked for unknown fields.
     """
     review = ChangeReview(services)
-    old = root = put_all(Group(), _readable(stored))
+    old = root = put_all(Group(), _parse_stored_specs(stored))
 
-    for edits in requests_of(change):
+    for edits in split_into_requests(change):
         draft = TreeDraft(root, setup or _LENIENT)
         # `stored` has no empty groups, so the removal of an unknown id may be valid. Skip it instead of refusing it.
         review.apply(draft, (edit for edit in edits if edit.kind != "removal" or _exists(root, edit.id)))
         new = _with_kept_ports(root, draft.tree)
-        if setup and (violations := list(_tree_violations(root, new, setup, services))):
+        if setup and (violations := list(_validate_tree(root, new, setup, services))):
             review.refuse(ValidationError(*violations), edits[0].id if len(edits) == 1 else "")
         root = new
 
@@ -64,14 +72,14 @@ def preview(
     if setup is None:
         review.refusals.clear()
     review.compare(old, root, change.restarts)
-    return review.verdict()
+    return review.build_verdict()
 
 
 def _exists(root: Group, id: str) -> bool:
     return bool(find_spec(root, id) or find_group(root, id))
 
 
-def _readable(stored: Iterable[dict[str, Any]]) -> Iterator[RunSpec]:
+def _parse_stored_specs(stored: Iterable[dict[str, Any]]) -> Iterator[RunSpec]:
     """Yield the apps and pods in `stored`, skipping groups.
 
     Definitions that cannot be parsed are skipped too, because a later release of Marathon may have written them.
@@ -85,19 +93,19 @@ def _readable(stored: Iterable[dict[str, Any]]) -> Iterator[RunSpec]:
 def _with_kept_ports(old: Group, new: Group) -> Group:
     """Return the new tree, in which changed apps keep their old service ports where they ask for any port (0)."""
     kept: list[App] = []
-    for before, after in touched(old, new).values():
+    for before, after in find_touched_specs(old, new).values():
         if isinstance(before, App) and isinstance(after, App):
             kept.append(keep_service_ports(before, after))
     return put_all(new, kept)
 
 
-def _tree_violations(old: Group, new: Group, setup: Setup, services: ClusterServices) -> Iterator[Violation]:
+def _validate_tree(old: Group, new: Group, setup: Setup, services: ClusterServices) -> Iterator[Violation]:
     """Yield the violations that do not show in a single definition, such as name conflicts and dependency cycles."""
     if services.ingress:
-        yield from ingress_conflicts(old, new, is_own=lambda _: True, has_ingress=True)
+        yield from find_ingress_conflicts(old, new, is_own=lambda _: True, has_ingress=True)
     if services.has_names:
-        yield from dns_conflicts(old, new, is_own=lambda _: True)
+        yield from find_dns_conflicts(old, new, is_own=lambda _: True)
     yield from validate_group(new, old)
-    for _, spec in touched(old, new).values():
+    for _, spec in find_touched_specs(old, new).values():
         if spec and spec.resident and not setup.reserves:
-            yield reservation_violation(spec)
+            yield make_reservation_violation(spec)

@@ -19,25 +19,25 @@ from typing import Any
 from msgspec.structs import replace
 
 from mesosctl.shared.marathon_model.answers.verdict import Action, Code, Consequences, Finding, Verdict
-from mesosctl.shared.marathon_model.apache_mesos import differences
-from mesosctl.shared.marathon_model.consequences import ClusterServices, action_of, consequences
+from mesosctl.shared.marathon_model.apache_mesos import find_differences
+from mesosctl.shared.marathon_model.consequences import ClusterServices, classify_change, compute_consequences
 from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
 from mesosctl.shared.marathon_model.errors import ModelError
 from mesosctl.shared.marathon_model.field_table import Kind
-from mesosctl.shared.marathon_model.group import Group, RunSpec, absolute, find_spec, touched
-from mesosctl.shared.marathon_model.job import JobSpec, job_app
+from mesosctl.shared.marathon_model.group import Group, RunSpec, find_spec, find_touched_specs, make_absolute
+from mesosctl.shared.marathon_model.job import JobSpec, make_job_app
 from mesosctl.shared.marathon_model.job_admission import job_field
-from mesosctl.shared.marathon_model.mistakes.data import DataBehindVips, host_paths
-from mesosctl.shared.marathon_model.mistakes.fields import lost_fields
+from mesosctl.shared.marathon_model.mistakes.data import DataBehindVips, check_host_paths
+from mesosctl.shared.marathon_model.mistakes.fields import check_lost_fields
 from mesosctl.shared.marathon_model.mistakes.labels import (
-    hidden_paths,
-    ingress_labels,
-    unshared_tasks,
-    vips,
+    check_deployment_group,
+    check_hidden_paths,
+    check_ingress_labels,
+    check_vip_labels,
 )
 from mesosctl.shared.marathon_model.mistakes.notice import RISKS, Notice
-from mesosctl.shared.marathon_model.mistakes.references import dangling
-from mesosctl.shared.marathon_model.type_errors import explain
+from mesosctl.shared.marathon_model.mistakes.references import check_references
+from mesosctl.shared.marathon_model.type_errors import explain_violation
 
 MOST_FINDINGS = 50
 """The most findings that one kind of check may report for one definition."""
@@ -78,9 +78,9 @@ class ChangeReview:
                 draft.apply(edit)
             except ModelError as error:
                 self.refuse(error, edit.id, edit.raw)
-                self._refused.update(_members(edit))
+                self._refused.update(_list_definitions(edit))
             else:
-                self._definitions.update(_members(edit))
+                self._definitions.update(_list_definitions(edit))
 
     def refuse(self, error: ModelError, id: str = "", raw: object = None) -> None:
         """Record the violations of an error as refusals, with messages that people can read.
@@ -88,7 +88,7 @@ class ChangeReview:
         If the error is about a single definition, `raw` is its JSON and `id` is its id.
         """
         for violation in error.violations[:MOST_FINDINGS]:
-            explained = explain(violation, raw)
+            explained = explain_violation(violation, raw)
             code = violation.code or error.code
             self.refusals.append(
                 Finding(code, explained.id or id, explained.path, explained.message, explained.fix, status=error.status)
@@ -101,24 +101,26 @@ class ChangeReview:
         has the ids of the apps that the change restarts.
         """
         for id, (kind, raw) in self._refused.items():
-            self._file(id, lost_fields(kind, raw, None), is_introduced=True)
+            self._record_notices(id, check_lost_fields(kind, raw, None), is_introduced=True)
 
-        changed, data_check = touched(old, new), DataBehindVips(old, self._with_volumes)
-        changes_anything = any(action_of(*pair) != "none" for pair in changed.values())
+        changed, data_check = find_touched_specs(old, new), DataBehindVips(old, self._with_volumes)
+        changes_anything = any(classify_change(*pair) != "none" for pair in changed.values())
         for id in sorted({*self._definitions, *changed, *restarted}):
             before, after = find_spec(old, id), find_spec(new, id)
             kind, raw = self._definitions.get(id, ("app", {}))
             # The id is not that of an app or a pod. For a group, only the lost fields are checked.
             if before is None and after is None:
                 if kind == "group":
-                    self._file(id, lost_fields(kind, raw, None), is_introduced=changes_anything)
+                    self._record_notices(id, check_lost_fields(kind, raw, None), is_introduced=changes_anything)
                 continue
 
-            outcome = consequences(before, after, self._services, is_restarted=id in restarted)
+            outcome = compute_consequences(before, after, self._services, is_restarted=id in restarted)
             if after is not None:
                 first_mistake, first_warning = len(self._mistakes), len(self.warnings)
-                self._file(id, lost_fields(kind, raw, after), is_introduced=action_of(before, after) != "none")
-                self._stored(id, self._notices(before, old), self._notices(after, new), outcome)
+                self._record_notices(
+                    id, check_lost_fields(kind, raw, after), is_introduced=classify_change(before, after) != "none"
+                )
+                self._record_compared_notices(id, self._run_checks(before, old), self._run_checks(after, new), outcome)
 
                 # List the fields that these new findings show to have no effect.
                 findings = (*self._mistakes[first_mistake:], *self.warnings[first_warning:])
@@ -126,8 +128,10 @@ class ChangeReview:
                 outcome = replace(outcome, without_effect=tuple(ineffective_fields))
 
                 if outcome.action != "none":
-                    self._file(
-                        id, chain(data_check.empty_volumes(before, after), host_paths(after)), is_introduced=True
+                    self._record_notices(
+                        id,
+                        chain(data_check.check_new_volumes(before, after), check_host_paths(after)),
+                        is_introduced=True,
                     )
             self._consequences.append(outcome)
 
@@ -141,15 +145,17 @@ class ChangeReview:
         def notices(job: JobSpec | None) -> Iterator[Notice]:
             if job is None:
                 return
-            app = job_app(job)
-            for notice in chain(dangling(app, Group()), islice(self._of_distribution(app), MOST_FINDINGS)):
+            app = make_job_app(job)
+            for notice in chain(
+                check_references(app, Group()), islice(self._check_apache_mesos_support(app), MOST_FINDINGS)
+            ):
                 yield notice._replace(field=job_field(after, notice.field))
 
         outcome = Consequences(after.id, "job", _job_action(before, after))
-        self._stored(after.id, notices(before), notices(after), outcome)
+        self._record_compared_notices(after.id, notices(before), notices(after), outcome)
         self._consequences.append(outcome)
 
-    def verdict(self) -> Verdict:
+    def build_verdict(self) -> Verdict:
         """Return everything that was recorded, without duplicates. A refused change has no consequences."""
         return Verdict(
             refusals=tuple(dict.fromkeys(self.refusals)),
@@ -159,58 +165,60 @@ class ChangeReview:
             overridden=tuple(dict.fromkeys(self.overridden)),
         )
 
-    def _notices(self, spec: RunSpec | None, root: Group) -> Iterator[Notice]:
+    def _run_checks(self, spec: RunSpec | None, root: Group) -> Iterator[Notice]:
         """Yield the notices of all checks for an app or a pod in the tree `root`, or nothing if `spec` is None."""
         if spec is not None:
             checks = (
-                ingress_labels(spec, self._services.ingress),
-                unshared_tasks(spec, root) if self._services.ingress else (),
-                hidden_paths(spec, root, self._services.ingress) if self._services.ingress else (),
-                vips(spec, has_names=self._services.has_names),
-                self._of_distribution(spec),
-                dangling(spec, root),
+                check_ingress_labels(spec, self._services.ingress),
+                check_deployment_group(spec, root) if self._services.ingress else (),
+                check_hidden_paths(spec, root, self._services.ingress) if self._services.ingress else (),
+                check_vip_labels(spec, has_names=self._services.has_names),
+                self._check_apache_mesos_support(spec),
+                check_references(spec, root),
             )
             yield from chain.from_iterable(islice(check, MOST_FINDINGS) for check in checks)
 
-    def _of_distribution(self, spec: RunSpec) -> Iterator[Notice]:
+    def _check_apache_mesos_support(self, spec: RunSpec) -> Iterator[Notice]:
         """If the cluster runs Apache Mesos or Clusterd, yield a notice for each field that would behave differently
         there.
         """
-        for field, difference in differences(spec) if self._services.apache_mesos else ():
+        for field, difference in find_differences(spec) if self._services.apache_mesos else ():
             if difference.code:
                 message = f"with Apache Mesos or Clusterd, {difference.what}"
                 yield Notice(difference.code, field, message, difference.fix)
 
-    def _file(self, id: str, notices: Iterable[Notice], *, is_introduced: bool) -> None:
+    def _record_notices(self, id: str, notices: Iterable[Notice], *, is_introduced: bool) -> None:
         """Record notices for which the old definition offers no comparison, as mistakes or as warnings.
 
         `is_introduced` says whether the change is taken to introduce them. A misspelt field is a mistake in any case.
         """
         for notice in islice(notices, MOST_FINDINGS):
             counts_as_mistake = notice.is_mistake and (is_introduced or notice.is_typo)
-            (self._mistakes if counts_as_mistake else self.warnings).append(notice.about(id))
+            (self._mistakes if counts_as_mistake else self.warnings).append(notice.to_finding(id))
 
-    def _stored(self, id: str, before: Iterable[Notice], after: Iterable[Notice], outcome: Consequences) -> None:
+    def _record_compared_notices(
+        self, id: str, before: Iterable[Notice], after: Iterable[Notice], outcome: Consequences
+    ) -> None:
         """Record the notices about a new definition (`after`), given those about the old one (`before`).
 
         Only a notice that the old definition did not have can be a mistake. All others become warnings.
         """
-        old_keys = set(map(_identity, before))
+        old_keys = set(map(_make_comparison_key, before))
         for notice in after:
-            is_new = _identity(notice) not in old_keys
+            is_new = _make_comparison_key(notice) not in old_keys
             if is_new and outcome.urls.lost and notice.field.startswith("/labels"):
-                notice = _ends_service(notice, outcome)
-            (self._mistakes if is_new and notice.is_mistake else self.warnings).append(notice.about(id))
+                notice = _escalate_for_lost_url(notice, outcome)
+            (self._mistakes if is_new and notice.is_mistake else self.warnings).append(notice.to_finding(id))
 
 
-def _identity(notice: Notice) -> tuple[str, str]:
+def _make_comparison_key(notice: Notice) -> tuple[str, str]:
     """Return a notice's field without list indexes, and its message, so that a notice is not new if its item has
     moved.
     """
     return re.sub(r"\([0-9]+\)", "", notice.field), notice.message
 
 
-def _ends_service(notice: Notice, outcome: Consequences) -> Notice:
+def _escalate_for_lost_url(notice: Notice, outcome: Consequences) -> Notice:
     """Return a new notice about a label as a mistake that mentions a URL which the change takes out of service.
 
     A new label without effect is never harmless if a URL disappears in the same change.
@@ -219,13 +227,15 @@ def _ends_service(notice: Notice, outcome: Consequences) -> Notice:
     return notice._replace(code=code, message=f"{notice.message}; {outcome.urls.lost[0]} would no longer be served")
 
 
-def _members(edit: Edit) -> Iterator[tuple[str, tuple[Kind, dict[str, Any]]]]:
+def _list_definitions(edit: Edit) -> Iterator[tuple[str, tuple[Kind, dict[str, Any]]]]:
     """Yield (id, (kind, JSON)) for each app, pod and group that an edit defines."""
     if edit.kind in ("app", "pod", "group") and isinstance(edit.raw, dict):
-        yield from _flattened(edit.kind, edit.id, edit.raw)
+        yield from _flatten_definition(edit.kind, edit.id, edit.raw)
 
 
-def _flattened(kind: Kind, id: str, raw: dict[str, Any], depth: int = 0) -> Iterator[tuple[str, tuple[Kind, Any]]]:
+def _flatten_definition(
+    kind: Kind, id: str, raw: dict[str, Any], depth: int = 0
+) -> Iterator[tuple[str, tuple[Kind, Any]]]:
     """Yield (id, (kind, JSON)) for a definition. For a group, also yield the apps and groups in it, at any depth.
 
     The JSON may be invalid, so entries of the wrong shape are skipped.
@@ -239,7 +249,7 @@ def _flattened(kind: Kind, id: str, raw: dict[str, Any], depth: int = 0) -> Iter
         members = raw[name] if isinstance(raw.get(name), list) else ()
         for member in members:
             if isinstance(member, dict) and isinstance(member.get("id"), str):
-                yield from _flattened(member_kind, absolute(member["id"], id or "/"), member, depth + 1)
+                yield from _flatten_definition(member_kind, make_absolute(member["id"], id or "/"), member, depth + 1)
 
 
 def _job_action(before: JobSpec | None, after: JobSpec) -> Action:

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from mesosctl.shared.marathon_model.app import App, EnvSecret
 from mesosctl.shared.marathon_model.errors import Violation
-from mesosctl.shared.marathon_model.group import RunSpec, parent, well_formed
+from mesosctl.shared.marathon_model.group import RunSpec, is_well_formed, parent
 from mesosctl.shared.marathon_model.pod import Pod
 
 MAX_SECRET_BYTES = 64 * 1024
@@ -24,7 +24,7 @@ MAX_SECRET_BYTES = 64 * 1024
 SECRETS_OFF = "secrets are turned off; set marathon.secrets to true in the inventory, then run: mesosctl bootstrap"
 _LONGEST_NAME = 255
 _LAST_PART = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
-_OUTPUT = re.compile(r"std(out|err)([./]|$)")
+_TASK_OUTPUT_PATH = re.compile(r"std(out|err)([./]|$)")
 """Matches the files with a task's output, and their rotated copies. Every user may read those."""
 
 
@@ -52,7 +52,7 @@ def secret_name_problem(source: str) -> str | None:
     *groups, last = secret_name(source).split("/")
     if len(secret_name(source)) > _LONGEST_NAME:
         return f"may have at most {_LONGEST_NAME} characters"
-    if not _LAST_PART.fullmatch(last) or not all(group.strip(".") and well_formed(f"/{group}") for group in groups):
+    if not _LAST_PART.fullmatch(last) or not all(group.strip(".") and is_well_formed(f"/{group}") for group in groups):
         return "must look like shop/db-password: the id of a group, then a name of letters, digits and . _ -"
     return None
 
@@ -72,12 +72,12 @@ def secret_sources(spec: RunSpec) -> Iterator[tuple[str, str]]:
 def secret_uses(spec: RunSpec) -> Iterator[SecretUse]:
     """Yield each environment variable and volume of an app or a pod that refers to a secret."""
     if isinstance(spec, Pod):
-        yield from _variables(spec.environment, "/environment")
+        yield from _find_secret_variables(spec.environment, "/environment")
         for index, container in enumerate(spec.containers):
-            yield from _variables(container.environment, f"/containers({index})/environment")
+            yield from _find_secret_variables(container.environment, f"/containers({index})/environment")
         volumes_path, volume_secrets = "/volumes", [volume.secret for volume in spec.volumes]
     else:
-        yield from _variables(spec.env, "/env")
+        yield from _find_secret_variables(spec.env, "/env")
         volumes_path, volume_secrets = "/container/volumes", [volume.secret for volume in spec.volumes]
     for index, local_name in enumerate(volume_secrets):
         if local_name is not None:
@@ -97,16 +97,16 @@ def secret_violations(spec: RunSpec) -> Iterator[Violation]:
         if use.local_name not in spec.secrets and not is_unnamed_variable:
             yield Violation(use.path, f"there is no '{use.local_name}' in secrets")
 
-    yield from _pod_files(spec) if isinstance(spec, Pod) else _app_files(spec)
+    yield from _validate_pod_secret_files(spec) if isinstance(spec, Pod) else _validate_app_secret_files(spec)
 
 
-def _variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[SecretUse]:
+def _find_secret_variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[SecretUse]:
     for name, value in variables.items():
         if isinstance(value, EnvSecret):
             yield SecretUse(f"{path}({name})/secret", value.secret, is_variable=True)
 
 
-def _app_files(app: App) -> Iterator[Violation]:
+def _validate_app_secret_files(app: App) -> Iterator[Violation]:
     """Yield the violations of an app's volumes that provide a secret as a file."""
     has_image = bool(app.container and (app.container.docker or app.container.appc))
     paths = [volume.containerPath for volume in app.volumes]
@@ -117,11 +117,11 @@ def _app_files(app: App) -> Iterator[Violation]:
         has_other_source = volume.hostPath is not None or volume.persistent or volume.external
         if has_other_source:
             yield Violation(place, "only one of secret, hostPath, persistent and external may be given")
-        elif problem := _file_problem(volume.containerPath, paths, has_image):
+        elif problem := _check_secret_file_path(volume.containerPath, paths, has_image):
             yield Violation(f"{place}/containerPath", problem)
 
 
-def _pod_files(pod: Pod) -> Iterator[Violation]:
+def _validate_pod_secret_files(pod: Pod) -> Iterator[Violation]:
     """Yield the violations of a pod's volumes that provide a secret as a file, and of their mounts."""
     secret_volumes = {volume.name for volume in pod.volumes if volume.secret is not None}
     for index, volume in enumerate(pod.volumes):
@@ -132,12 +132,12 @@ def _pod_files(pod: Pod) -> Iterator[Violation]:
         paths = [mount.mountPath for mount in container.volumeMounts]
         for number, mount in enumerate(container.volumeMounts):
             if mount.name in secret_volumes and (
-                problem := _file_problem(mount.mountPath, paths, bool(container.image))
+                problem := _check_secret_file_path(mount.mountPath, paths, bool(container.image))
             ):
                 yield Violation(f"/containers({index})/volumeMounts({number})/mountPath", problem)
 
 
-def _file_problem(path: str, volumes: list[str], has_image: bool) -> str | None:
+def _check_secret_file_path(path: str, volumes: list[str], has_image: bool) -> str | None:
     """Return a message that says why a secret cannot be mounted at `path`, or None if it can.
 
     `volumes` has the paths of all the container's volumes. An absolute path is allowed only with an image. Without one,
@@ -150,7 +150,7 @@ def _file_problem(path: str, volumes: list[str], has_image: bool) -> str | None:
 
     if path.startswith("/"):
         return None if has_image else "must be a path in the sandbox; only a container with an image takes any path"
-    if _OUTPUT.match(path):
+    if _TASK_OUTPUT_PATH.match(path):
         return "is taken by the task's output"
     if any(path.startswith(f"{posixpath.normpath(other)}/") for other in volumes):
         return "must not be inside another volume"

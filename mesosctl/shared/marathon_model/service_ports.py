@@ -14,7 +14,7 @@ import msgspec
 
 from mesosctl.shared.marathon_model.app import App, PortDefinition, PortMapping
 from mesosctl.shared.marathon_model.errors import ValidationError, Violation
-from mesosctl.shared.marathon_model.group import Group, apps, put_all
+from mesosctl.shared.marathon_model.group import Group, collect_apps, put_all
 from mesosctl.shared.marathon_model.ingress import labelled_ports
 
 MAX_PORT = 2**16
@@ -26,31 +26,33 @@ def assign_service_ports(old: Group, new: Group, low: int, high: int) -> Group:
 
     An app first gets back the ports that it has in the old tree. Raise ValidationError if too few ports are free.
     """
-    new_apps, old_apps = apps(new), apps(old)
-    unassigned = [app for id, app in new_apps.items() if app is not old_apps.get(id) and not _has_all(app)]
+    new_apps, old_apps = collect_apps(new), collect_apps(old)
+    unassigned = [
+        app for id, app in new_apps.items() if app is not old_apps.get(id) and not _has_all_service_ports(app)
+    ]
     if not unassigned:
         return new
 
     used = {port for app in new_apps.values() for port in app.service_ports}
-    kept = {app.id: _kept(old_apps.get(app.id), low, high, used) for app in unassigned}
+    kept = {app.id: _find_reusable_ports(old_apps.get(app.id), low, high, used) for app in unassigned}
     used.update(port for ports in kept.values() for port in ports)
     used.update(port for app in new_apps.values() for port in labelled_ports(app))
 
     free = (port for port in range(low, high) if port not in used)
-    return put_all(new, [_assign(app, itertools.chain(kept[app.id], free)) for app in unassigned])
+    return put_all(new, [_fill_service_ports(app, itertools.chain(kept[app.id], free)) for app in unassigned])
 
 
 def keep_service_ports(old: App, new: App) -> App:
     """Return the new app with its service ports 0 replaced by the old app's ports. If those run out, the rest stay
     0.
     """
-    if _has_all(new):
+    if _has_all_service_ports(new):
         return new
-    kept = _kept(old, 1, MAX_PORT, set(new.service_ports))
-    return _assign(new, itertools.chain(kept, itertools.repeat(0)))
+    kept = _find_reusable_ports(old, 1, MAX_PORT, set(new.service_ports))
+    return _fill_service_ports(new, itertools.chain(kept, itertools.repeat(0)))
 
 
-def _has_all(app: App) -> bool:
+def _has_all_service_ports(app: App) -> bool:
     """Return whether no service port needs to be assigned to the app.
 
     With `requirePorts`, the port 0 means any host port, and is not replaced.
@@ -58,29 +60,29 @@ def _has_all(app: App) -> bool:
     return app.requirePorts or 0 not in app.service_ports
 
 
-def _kept(before: App | None, low: int, high: int, used: set[int]) -> list[int]:
+def _find_reusable_ports(before: App | None, low: int, high: int, used: set[int]) -> list[int]:
     """Return the service ports of an app's old definition that are within the range and not in `used`."""
     return [port for port in before.service_ports if low <= port < high and port not in used] if before else []
 
 
-def _assign(app: App, ports: Iterator[int]) -> App:
+def _fill_service_ports(app: App, ports: Iterator[int]) -> App:
     """Return the app with each service port 0 replaced by the next of `ports`."""
     if app.network == "host":
-        return _replace(app, portDefinitions=tuple(_definition(port, ports) for port in app.portDefinitions or ()))
+        return _replace(app, portDefinitions=tuple(_fill_definition(port, ports) for port in app.portDefinitions or ()))
     assert app.container is not None
-    mappings = tuple(_mapping(port, ports) for port in app.container.portMappings or ())
+    mappings = tuple(_fill_mapping(port, ports) for port in app.container.portMappings or ())
     return _replace(app, container=_replace(app.container, portMappings=mappings))
 
 
-def _definition(port: PortDefinition, ports: Iterator[int]) -> PortDefinition:
-    return port if port.port else _replace(port, port=_next(ports))
+def _fill_definition(port: PortDefinition, ports: Iterator[int]) -> PortDefinition:
+    return port if port.port else _replace(port, port=_take_port(ports))
 
 
-def _mapping(port: PortMapping, ports: Iterator[int]) -> PortMapping:
-    return port if port.servicePort else _replace(port, servicePort=_next(ports))
+def _fill_mapping(port: PortMapping, ports: Iterator[int]) -> PortMapping:
+    return port if port.servicePort else _replace(port, servicePort=_take_port(ports))
 
 
-def _next(ports: Iterator[int]) -> int:
+def _take_port(ports: Iterator[int]) -> int:
     port = next(ports, None)
     if port is None:
         raise ValidationError(Violation("/", "no service port is free between --local_port_min and --local_port_max"))

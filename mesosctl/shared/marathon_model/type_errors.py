@@ -29,7 +29,7 @@ _EXPECTED = {
 _CODES = frozenset({*_EXPECTED, "error.max", "error.unknown.enum.literal"})
 _MEGABYTES = "write a number of MB, without a unit: 512"
 _VARIABLE = "a variable is text, or {secret: NAME} with secrets: {NAME: {source: shop/db-password}}"
-_FORMS = {
+_ADVICE_BY_FIELD = {
     **dict.fromkeys(("mem", "disk", "size"), _MEGABYTES),
     "cpus": "write a number of cores, without quotes or a unit: 0.5",
     "cmd": "write one line for the shell, or move the list to args",
@@ -47,11 +47,11 @@ _FORMS = {
     "user": "write an account's name",
 }
 """Advice on how to write the fields that have a different form in Docker Compose or Kubernetes."""
-_LONGEST = 60
+_LONGEST_SHOWN_VALUE = 60
 """How many characters of a value a message shows."""
 
 
-def explain(violation: Violation, sent: object) -> Violation:
+def explain_violation(violation: Violation, sent: object) -> Violation:
     """Return the violation with its error code replaced by a readable message, and with advice on how to fix it.
 
     `sent` is the JSON that was refused, from which the wrong value is quoted. A violation whose message is not one of
@@ -65,27 +65,27 @@ def explain(violation: Violation, sent: object) -> Violation:
         return violation
 
     steps = re.findall(r"[^/()]+", path)
-    value, field = _at(sent, steps), next((step for step in reversed(steps) if not step.isdigit()), "")
+    value, field = _find_value(sent, steps), next((step for step in reversed(steps) if not step.isdigit()), "")
     # Marathon's path ends at the map and lacks the key, so look for the entry with the wrong type.
     if isinstance(value, dict) and field in ("env", "environment", "labels"):
         name = next((name for name, item in value.items() if not isinstance(item, str | dict | None)), None)
         if name is not None:
             path, value = f"{path}({name})", value[name]
 
-    expected = _expected(code, steps, value)
-    message = expected if value is None else f"is {_short(value)}, but {expected}"
-    fix = "" if code == "error.max" else _FORMS.get(field, "")
+    expected = _describe_expected(code, steps, value)
+    message = expected if value is None else f"is {_format_value(value)}, but {expected}"
+    fix = "" if code == "error.max" else _ADVICE_BY_FIELD.get(field, "")
     return replace(violation, path=path, message=message, fix=violation.fix or fix)
 
 
-def _expected(code: str, steps: Sequence[str], value: object) -> str:
+def _describe_expected(code: str, steps: Sequence[str], value: object) -> str:
     """Return the part of the message that says what the field at the path `steps` must be, such as "must be a
     number".
     """
     if code == "error.max":
         return "must be smaller"
 
-    choices = _choices(steps)
+    choices = _list_choices(steps)
     if len(choices) > 1:
         return f"must be one of {', '.join(choices)}"
     if choices and steps[-1] == "kind":
@@ -99,7 +99,7 @@ def _expected(code: str, steps: Sequence[str], value: object) -> str:
     return f"must be {_EXPECTED.get(code, 'another value')}"
 
 
-def _at(value: object, steps: Sequence[str]) -> object:
+def _find_value(value: object, steps: Sequence[str]) -> object:
     """Return the part of a JSON value at the path `steps`, which are keys and list indexes, or None if there is
     none.
     """
@@ -111,36 +111,36 @@ def _at(value: object, steps: Sequence[str]) -> object:
     return value
 
 
-def _short(value: object) -> str:
+def _format_value(value: object) -> str:
     """Return a short form of a JSON value for a message."""
     # Do not show the contents, because they may include secrets.
     if isinstance(value, dict | list):
         return "an object" if isinstance(value, dict) else "a list"
     text = json.dumps(value, ensure_ascii=False, default=str)
-    return text if len(text) <= _LONGEST else f"{text[:_LONGEST]}…"
+    return text if len(text) <= _LONGEST_SHOWN_VALUE else f"{text[:_LONGEST_SHOWN_VALUE]}…"
 
 
-def _choices(steps: Sequence[str]) -> list[str]:
+def _list_choices(steps: Sequence[str]) -> list[str]:
     """Return the enumerated values that the field at the path `steps` accepts in an app, a pod or a job."""
     names = [step for step in steps if not step.isdigit() and step not in ("apps", "pods", "groups")]
-    return list(dict.fromkeys(word for form in _forms() for word in _words(form, names)))
+    return list(dict.fromkeys(word for form in _get_form_types() for word in _find_literals(form, names)))
 
 
 @cache
-def _forms() -> tuple[types.Type, ...]:
+def _get_form_types() -> tuple[types.Type, ...]:
     return types.multi_type_info((AppForm, Pod, JobSpec, JobSchedule))
 
 
-def _words(form: types.Type, names: Sequence[str]) -> Iterator[str]:
+def _find_literals(form: types.Type, names: Sequence[str]) -> Iterator[str]:
     """Yield the `Literal` values of the field that is reached from the type `form` by following the field `names`."""
     if isinstance(form, types.UnionType):
         for alternative in form.types:
-            yield from _words(alternative, names)
+            yield from _find_literals(alternative, names)
     elif isinstance(form, types.VarTupleType):
-        yield from _words(form.item_type, names)
+        yield from _find_literals(form.item_type, names)
     elif isinstance(form, types.LiteralType) and not names:
         yield from map(str, form.values)
     elif isinstance(form, types.StructType) and names:
         for field in form.fields:
             if field.name == names[0]:
-                yield from _words(field.type, names[1:])
+                yield from _find_literals(field.type, names[1:])

@@ -30,7 +30,15 @@ from mesosctl.shared.marathon_model.app import (
     UnreachableStrategy,
 )
 from mesosctl.shared.marathon_model.errors import Violation
-from mesosctl.shared.marathon_model.group import ROOT, Group, RunSpec, cycle, run_specs, walk, well_formed
+from mesosctl.shared.marathon_model.group import (
+    ROOT,
+    Group,
+    RunSpec,
+    collect_run_specs,
+    find_dependency_cycle,
+    is_well_formed,
+    walk,
+)
 from mesosctl.shared.marathon_model.pod import PodConstraint
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes, volume_violations
 from mesosctl.shared.patterns import PatternError, check_pattern
@@ -68,25 +76,25 @@ CHECK_MINIMA = {
 }
 
 
-def validate(app: App, *, features: Collection[str] = ()) -> list[Violation]:
+def validate_app(app: App, *, features: Collection[str] = ()) -> list[Violation]:
     """Return everything that is wrong with the app, or an empty list if it can run.
 
     `features` are those that Marathon's `--enable_features` turns on.
     """
     return [
         *id_violations(app.id),
-        *numbers(app, _MINIMA),
-        *_command(app),
-        *_environment(app),
-        *_places(app),
-        *_strategies(app),
-        *_check(app),
-        *_health_checks(app),
-        *_readiness_checks(app),
+        *range_violations(app, _MINIMA),
+        *_validate_command(app),
+        *_validate_environment(app),
+        *_validate_placement(app),
+        *_validate_strategies(app),
+        *_validate_mesos_check(app),
+        *_validate_health_checks(app),
+        *_validate_readiness_checks(app),
         *fetch_violations(app.fetch, "/fetch"),
         *network_violations(app.networks, "/networks"),
         *container_violations(app),
-        *_resources(app, features),
+        *_validate_gpus(app, features),
         *limit_violations(app.resourceLimits, app.cpus, app.mem, "/resourceLimits"),
     ]
 
@@ -95,7 +103,7 @@ def id_violations(id: str, path: str = "/id") -> Iterator[Violation]:
     """Yield the violations of an absolute id."""
     if id == ROOT:
         yield Violation("/", "must not be root")
-    elif not well_formed(id):
+    elif not is_well_formed(id):
         yield Violation(
             path,
             "each name may contain only lower-case letters, digits, dashes and dots, and must begin and end with a "
@@ -105,7 +113,7 @@ def id_violations(id: str, path: str = "/id") -> Iterator[Violation]:
         yield Violation(path, f"may have at most {_LONGEST_ID} characters")
 
 
-def numbers(item: object, minima: Mapping[str, float], path: str = "") -> Iterator[Violation]:
+def range_violations(item: object, minima: Mapping[str, float], path: str = "") -> Iterator[Violation]:
     """Yield a violation for each numeric field of `item` that is below its minimum or too large for Marathon.
 
     `minima` has the smallest value of each field to check. Fields that are None were not given, and are skipped.
@@ -120,7 +128,7 @@ def numbers(item: object, minima: Mapping[str, float], path: str = "") -> Iterat
             yield Violation(f"{path}/{name}", f"must be at least {minimum:g}")
 
 
-def _command(app: App) -> Iterator[Violation]:
+def _validate_command(app: App) -> Iterator[Violation]:
     has_image = app.container is not None and (app.container.docker is not None or app.container.appc is not None)
     if app.cmd == "":
         yield Violation("/cmd", "must not be an empty string")
@@ -134,7 +142,7 @@ def _command(app: App) -> Iterator[Violation]:
         yield Violation("/executor", "must be empty, //cmd or a path")
 
 
-def _environment(app: App) -> Iterator[Violation]:
+def _validate_environment(app: App) -> Iterator[Violation]:
     if "" in app.env:
         yield Violation("/env()", "must not be empty")
 
@@ -151,7 +159,7 @@ def limit_violations(limits: ResourceLimits | None, cpus: float, mem: float, pat
             )
 
 
-def _places(app: App) -> Iterator[Violation]:
+def _validate_placement(app: App) -> Iterator[Violation]:
     """Yield the violations of an app's constraints, accepted roles and dependencies."""
     for i, constraint in enumerate(app.constraints):
         yield from constraint_violations(constraint, f"/constraints({i})")
@@ -166,7 +174,7 @@ def _places(app: App) -> Iterator[Violation]:
 def dependency_violations(ids: tuple[str, ...]) -> Iterator[Violation]:
     """Yield a violation for each malformed id that an app or a group depends on. The ids need not exist."""
     for i, id in enumerate(ids):
-        if not well_formed(id):
+        if not is_well_formed(id):
             yield Violation(f"/dependencies({i})", f"{id} is not a valid id")
 
 
@@ -184,20 +192,20 @@ def constraint_violations(constraint: Constraint | PodConstraint, path: str) -> 
             if not value:
                 yield Violation(path, "Missing value")
         case "GROUP_BY":
-            if value and not _integer(value):
+            if value and not _is_integer(value):
                 yield Violation(path, "Value was specified but is not a number")
         case "MAX_PER":
-            if value is None or not _integer(value):
+            if value is None or not _is_integer(value):
                 yield Violation(path, "Value was not specified or is not a number")
         case "LIKE" | "UNLIKE":
-            yield from _expression(value, path)
+            yield from _validate_regex(value, path)
 
 
-def _integer(text: str) -> bool:
+def _is_integer(text: str) -> bool:
     return re.fullmatch(r"[+-]?[0-9]{1,9}", text) is not None
 
 
-def _expression(value: str | None, path: str) -> Iterator[Violation]:
+def _validate_regex(value: str | None, path: str) -> Iterator[Violation]:
     if value is None:
         yield Violation(path, "A regular expression value must be provided")
         return
@@ -207,7 +215,7 @@ def _expression(value: str | None, path: str) -> Iterator[Violation]:
         yield Violation(path, f"'{value}' is not a valid regular expression: {error}")
 
 
-def _strategies(app: App) -> Iterator[Violation]:
+def _validate_strategies(app: App) -> Iterator[Violation]:
     """Yield the violations of an app's upgrade strategy and unreachable strategy.
 
     Stricter rules apply to single-instance apps, and to resident apps, which are those with persistent volumes.
@@ -225,7 +233,7 @@ def _strategies(app: App) -> Iterator[Violation]:
                 yield Violation(f"/upgradeStrategy/{name}", f"must be 0 with the label {SINGLE_INSTANCE}")
 
     if app.residency is not None:
-        yield from numbers(app.residency, {"relaunchEscalationTimeoutSeconds": 0}, "/residency")
+        yield from range_violations(app.residency, {"relaunchEscalationTimeoutSeconds": 0}, "/residency")
         if upgrade.maximumOverCapacity != 0:
             yield Violation("/upgradeStrategy/maximumOverCapacity", "must be 0 for a resident app")
         if not any(volume.persistent for volume in app.volumes):
@@ -239,7 +247,7 @@ def _strategies(app: App) -> Iterator[Violation]:
 def unreachable_violations(strategy: UnreachableStrategy | str, path: str) -> Iterator[Violation]:
     """Yield the violations of an `unreachableStrategy`. The value `disabled` is always valid."""
     if isinstance(strategy, UnreachableStrategy):
-        yield from numbers(strategy, {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 0}, path)
+        yield from range_violations(strategy, {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 0}, path)
         if strategy.inactiveAfterSeconds > strategy.expungeAfterSeconds:
             yield Violation(f"{path}/inactiveAfterSeconds", "must be at most expungeAfterSeconds")
 
@@ -250,13 +258,13 @@ def command_violations(command: ShellCommand, path: str) -> Iterator[Violation]:
         yield Violation(path, "must have either shell or argv")
 
 
-def _check(app: App) -> Iterator[Violation]:
+def _validate_mesos_check(app: App) -> Iterator[Violation]:
     """Yield the violations of an app's field `check`, a Mesos check that is separate from the health checks."""
     check = app.check
     if check is None:
         return
 
-    yield from numbers(check, {"intervalSeconds": 0, "timeoutSeconds": 0, "delaySeconds": 0}, "/check")
+    yield from range_violations(check, {"intervalSeconds": 0, "timeoutSeconds": 0, "delaySeconds": 0}, "/check")
     if sum(probe is not None for probe in (check.http, check.tcp, check.exec)) != 1:
         yield Violation("/check", "must have exactly one of http, tcp and exec")
 
@@ -273,16 +281,16 @@ def _check(app: App) -> Iterator[Violation]:
         yield from command_violations(check.exec.command, "/check/exec/command")
 
 
-def _health_checks(app: App) -> Iterator[Violation]:
+def _validate_health_checks(app: App) -> Iterator[Violation]:
     for i, check in enumerate(app.healthChecks):
-        yield from _health_check(app, check, f"/healthChecks({i})")
+        yield from _validate_health_check(app, check, f"/healthChecks({i})")
     if sum(check.protocol.startswith("MESOS_") for check in app.healthChecks) > 1:
         yield Violation("/", "AppDefinition can contain at most one Mesos health check")
 
 
-def _health_check(app: App, check: AppHealthCheck, path: str) -> Iterator[Violation]:
+def _validate_health_check(app: App, check: AppHealthCheck, path: str) -> Iterator[Violation]:
     """Yield the violations of one health check. A `COMMAND` check needs a command, and any other needs a port."""
-    yield from numbers(check, CHECK_MINIMA, path)
+    yield from range_violations(check, CHECK_MINIMA, path)
     yield from check_host_violations(check.host, path)
     if check.host is not None and "HTTP" not in check.protocol:
         yield Violation(f"{path}/host", f"is only for HTTP and HTTPS checks, not for {check.protocol}")
@@ -310,15 +318,15 @@ def check_host_violations(host: str | None, path: str) -> Iterator[Violation]:
         yield Violation(f"{path}/host", "must be a host name without a scheme or a port, such as shop.example.com")
 
 
-def _readiness_checks(app: App) -> Iterator[Violation]:
+def _validate_readiness_checks(app: App) -> Iterator[Violation]:
     if len(app.readinessChecks) > 1:
         yield Violation("/readinessChecks", "there may be at most one")
     for i, check in enumerate(app.readinessChecks):
-        yield from _readiness_check(app, check, f"/readinessChecks({i})")
+        yield from _validate_readiness_check(app, check, f"/readinessChecks({i})")
 
 
-def _readiness_check(app: App, check: ReadinessCheck, path: str) -> Iterator[Violation]:
-    yield from numbers(check, {"intervalSeconds": 0, "timeoutSeconds": 0}, path)
+def _validate_readiness_check(app: App, check: ReadinessCheck, path: str) -> Iterator[Violation]:
+    yield from range_violations(check, {"intervalSeconds": 0, "timeoutSeconds": 0}, path)
     yield from check_host_violations(check.host, path)
     if check.timeoutSeconds >= check.intervalSeconds:
         yield Violation(f"{path}/timeoutSeconds", "must be less than intervalSeconds")
@@ -337,7 +345,7 @@ def fetch_violations(items: tuple[Fetch, ...], path: str) -> Iterator[Violation]
             yield Violation(f"{path}({i})/destPath", "must have 1 to 1024 characters")
 
 
-def _resources(app: App, features: Collection[str]) -> Iterator[Violation]:
+def _validate_gpus(app: App, features: Collection[str]) -> Iterator[Violation]:
     if app.gpus > 0:
         if app.container is not None and app.container.type == "DOCKER":
             yield Violation("/", "GPU resources only work with the Mesos containerizer")
@@ -351,17 +359,17 @@ def _resources(app: App, features: Collection[str]) -> Iterator[Violation]:
 def container_violations(app: App) -> Iterator[Violation]:
     """Yield the violations of an app's container, including its image and volumes, and of its ports."""
     if app.container is not None:
-        yield from _image(app.container)
+        yield from _validate_image(app.container)
         for i, volume in enumerate(app.container.volumes):
-            yield from _volume(volume, f"/container/volumes({i})")
+            yield from _validate_volume(volume, f"/container/volumes({i})")
         paths = [volume.containerPath for volume in app.container.volumes]
         if len(set(paths)) < len(paths):
             yield Violation("/container/volumes", "each containerPath may be used only once")
 
         if app.container.type == "DOCKER" and sum(network.mode == "container" for network in app.networks) > 1:
             yield Violation("/", "may only specify a single container network when using the Docker container engine")
-        yield from _mappings(app.container.portMappings or (), app.networks)
-    yield from _definitions(app.portDefinitions or ())
+        yield from _validate_port_mappings(app.container.portMappings or (), app.networks)
+    yield from _validate_port_definitions(app.portDefinitions or ())
 
 
 def network_violations(networks: tuple[Network, ...], path: str) -> Iterator[Violation]:
@@ -401,7 +409,7 @@ def persistent_violations(volume: PersistentVolume, path: str) -> Iterator[Viola
         if constraint.fieldName != "path" or constraint.operator not in ("LIKE", "UNLIKE") or not constraint.value:
             yield Violation(f"{path}/constraints({i})", "only path with LIKE or UNLIKE and a value is supported")
         else:
-            yield from _expression(constraint.value, f"{path}/constraints({i})")
+            yield from _validate_regex(constraint.value, f"{path}/constraints({i})")
 
 
 def port_violation(port: int | None, path: str) -> Iterator[Violation]:
@@ -410,7 +418,7 @@ def port_violation(port: int | None, path: str) -> Iterator[Violation]:
         yield Violation(path, "must be between 0 and 65535")
 
 
-def _image(container: Container) -> Iterator[Violation]:
+def _validate_image(container: Container) -> Iterator[Violation]:
     """Yield the violations of a container's Docker or AppC image, and check that the image suits the container's
     type.
     """
@@ -435,7 +443,7 @@ def _image(container: Container) -> Iterator[Violation]:
         yield Violation("/container", "mesos containers should specify, at most, a single image type")
 
 
-def _volume(volume: AppVolume, path: str) -> Iterator[Violation]:
+def _validate_volume(volume: AppVolume, path: str) -> Iterator[Violation]:
     """Yield the violations of one volume of an app. It must be persistent, external or a secret, or have a
     `hostPath`.
     """
@@ -453,15 +461,17 @@ def _volume(volume: AppVolume, path: str) -> Iterator[Violation]:
         yield Violation(f"{path}/hostPath", "must not be empty")
 
 
-def _definitions(ports: tuple[PortDefinition, ...]) -> Iterator[Violation]:
+def _validate_port_definitions(ports: tuple[PortDefinition, ...]) -> Iterator[Violation]:
     for i, port in enumerate(ports):
         yield from port_violation(port.port, f"/portDefinitions({i})/port")
-        yield from _name(port.name, f"/portDefinitions({i})/name")
-    yield from _unique([port.name for port in ports if port.name], "/portDefinitions", "Port names must be unique.")
-    yield from _unique([port.port for port in ports if port.port], "/portDefinitions", "Ports must be unique.")
+        yield from _validate_port_name(port.name, f"/portDefinitions({i})/name")
+    yield from _validate_unique(
+        [port.name for port in ports if port.name], "/portDefinitions", "Port names must be unique."
+    )
+    yield from _validate_unique([port.port for port in ports if port.port], "/portDefinitions", "Ports must be unique.")
 
 
-def _mappings(ports: tuple[PortMapping, ...], networks: tuple[Network, ...]) -> Iterator[Violation]:
+def _validate_port_mappings(ports: tuple[PortMapping, ...], networks: tuple[Network, ...]) -> Iterator[Violation]:
     """Yield the violations of a container's port mappings, including references to networks that the app does not
     join.
     """
@@ -470,24 +480,24 @@ def _mappings(ports: tuple[PortMapping, ...], networks: tuple[Network, ...]) -> 
         path = f"/container/portMappings({i})"
         for name in ("containerPort", "hostPort", "servicePort"):
             yield from port_violation(getattr(port, name), f"{path}/{name}")
-        yield from _name(port.name, f"{path}/name")
+        yield from _validate_port_name(port.name, f"{path}/name")
         if unknown_networks := [name for name in port.networkNames if name not in network_names]:
             yield Violation(f"{path}/networkNames", f"there is no network {unknown_networks[0]} in networks")
         if port.hostPort is not None and len(network_names) > 1 and len(port.networkNames) != 1:
             yield Violation(f"{path}/hostPort", "must be empty, or networkNames must name the one network it is for")
 
     names = [port.name for port in ports if port.name]
-    yield from _unique(names, "/container/portMappings", "Port names must be unique.")
+    yield from _validate_unique(names, "/container/portMappings", "Port names must be unique.")
     fixed_host_ports = [(port.hostPort, port.protocol) for port in ports if port.hostPort]
-    yield from _unique(fixed_host_ports, "/container/portMappings", "Host ports must be unique.")
+    yield from _validate_unique(fixed_host_ports, "/container/portMappings", "Host ports must be unique.")
 
 
-def _name(name: str | None, path: str) -> Iterator[Violation]:
+def _validate_port_name(name: str | None, path: str) -> Iterator[Violation]:
     if name is not None and not NAME.fullmatch(name):
         yield Violation(path, f"must fully match regular expression '^{NAME.pattern}$'")
 
 
-def _unique(items: Sequence[Hashable], path: str, message: str) -> Iterator[Violation]:
+def _validate_unique(items: Sequence[Hashable], path: str, message: str) -> Iterator[Violation]:
     if len(set(items)) < len(items):
         yield Violation(path, message)
 
@@ -503,19 +513,19 @@ def validate_group(
     If `before` is the tree before a change, also return the changes to persistent volumes that are not allowed.
     `existing` returns the sizes of the volumes that an app's instances really have.
     """
-    violations = [violation for group in walk(root) for violation in _ids(group)]
-    if cycle_ids := cycle(root):
+    violations = [violation for group in walk(root) for violation in _validate_distinct_ids(group)]
+    if cycle_ids := find_dependency_cycle(root):
         violations.append(Violation("/", f"Dependency graph has cyclic dependencies: {', '.join(cycle_ids)}"))
 
     if before is not None and before is not root:
-        old = run_specs(before)
-        for id, spec in run_specs(root).items():
+        old = collect_run_specs(before)
+        for id, spec in collect_run_specs(root).items():
             if spec is not old.get(id, spec) and old[id].resident:
                 violations.extend(volume_violations(old[id], spec, existing(old[id])))
     return violations
 
 
-def _ids(group: Group) -> Iterator[Violation]:
+def _validate_distinct_ids(group: Group) -> Iterator[Violation]:
     """Yield a violation for each id that is used by more than one of a group's apps, pods and subgroups."""
     duplicates = (group.apps.keys() & group.groups.keys()) | (
         group.pods.keys() & (group.apps.keys() | group.groups.keys())

@@ -24,7 +24,7 @@ from mesosctl.shared.marathon_model import field_table
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.errors import Violation
-from mesosctl.shared.marathon_model.group import Group, RunSpec, parent, run_specs, touched, walk
+from mesosctl.shared.marathon_model.group import Group, RunSpec, collect_run_specs, find_touched_specs, parent, walk
 from mesosctl.shared.marathon_model.job import JobSpec
 from mesosctl.shared.marathon_model.pod import Pod
 
@@ -49,26 +49,26 @@ class _Overrun(NamedTuple):
     """The path without list indexes, by which the sizes in an old and a new definition are compared."""
 
 
-def excess(new: Limited, limits: ServerLimits, old: Limited | None = None) -> list[Violation]:
+def find_excess(new: Limited, limits: ServerLimits, old: Limited | None = None) -> list[Violation]:
     """Return a violation for each size in a definition that is over its limit and larger than in the stored one
     (`old`).
 
     For a group, only its own fields are checked, and not its contents.
     """
-    if next(_overruns(new, limits), None) is None:
+    if next(_find_overruns(new, limits), None) is None:
         return []
 
     tolerated: dict[tuple[InputLimit, str], int] = {}
-    for overrun in _overruns(old, limits) if old else ():
+    for overrun in _find_overruns(old, limits) if old else ():
         key = overrun.limit, overrun.field
         tolerated[key] = max(overrun.amount, tolerated.get(key, 0))
 
     grown = (
         candidate
-        for candidate in _overruns(new, limits)
+        for candidate in _find_overruns(new, limits)
         if candidate.amount > tolerated.get((candidate.limit, candidate.field), 0)
     )
-    return [_violation(candidate, limits) for candidate in islice(grown, _MOST_REPORTED)]
+    return [_make_violation(candidate, limits) for candidate in islice(grown, _MOST_REPORTED)]
 
 
 def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
@@ -77,7 +77,9 @@ def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]
     """
     if new is old:
         return []
-    return _total_excess(old, new, limits) or list(islice(_changed_excess(old, new, limits), _MOST_REPORTED))
+    return _find_total_excess(old, new, limits) or list(
+        islice(_find_excess_in_changes(old, new, limits), _MOST_REPORTED)
+    )
 
 
 def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
@@ -87,45 +89,49 @@ def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violatio
     Unchanged definitions must be the same objects in both trees. Removals do not count, so that whatever is stored can
     always be deleted.
     """
-    changed_specs = sum(after is not None for _, after in touched(old, new).values())
+    changed_specs = sum(after is not None for _, after in find_touched_specs(old, new).values())
     old_dependencies = {group.id: group.dependencies for group in walk(old)}
     changed_groups = sum(old_dependencies.get(group.id) != group.dependencies for group in walk(new))
 
     size, limit = max(changed_specs, changed_groups), field_table.CHANGE_SIZE
-    if size <= limits.of(limit):
+    if size <= limits.get_value(limit):
         return []
-    return [Violation("/", f"this change {limits.refusal(limit, size)}", Code.OVER_LIMIT, "make it in several parts")]
+    return [
+        Violation(
+            "/", f"this change {limits.describe_excess(limit, size)}", Code.OVER_LIMIT, "make it in several parts"
+        )
+    ]
 
 
 def request_excess(body: bytes, limits: ServerLimits) -> list[Violation]:
     """Return a violation if a request body has too many JSON values to decode, since decoding cannot be interrupted."""
     values, limit = sum(map(body.count, (b",", b"[", b"{"))), field_table.REQUEST_VALUES
-    if values <= limits.of(limit):
+    if values <= limits.get_value(limit):
         return []
-    return [Violation("/", f"this request {limits.refusal(limit, values)}", code=Code.OVER_LIMIT)]
+    return [Violation("/", f"this request {limits.describe_excess(limit, values)}", code=Code.OVER_LIMIT)]
 
 
-def room_for_one_more(limit: InputLimit, count: int, limits: ServerLimits) -> list[Violation]:
+def check_room_for_one_more(limit: InputLimit, count: int, limits: ServerLimits) -> list[Violation]:
     """Return a violation if adding one job or secret to `count` existing ones would exceed the limit."""
-    return [_total_violation(limit, count + 1, limits)] if count >= limits.of(limit) else []
+    return [_make_total_violation(limit, count + 1, limits)] if count >= limits.get_value(limit) else []
 
 
 def job_pattern_excess(job: JobSpec, stored: Iterable[JobSpec], limits: ServerLimits) -> list[Violation]:
     """Return a violation if this job would raise the total size of all jobs' regular expressions above the limit."""
-    if not any(_patterns(job)):
+    if not any(_list_patterns(job)):
         return []
     jobs = list(stored)
-    total = _pattern_total([job, *(other for other in jobs if other.id != job.id)])
-    if total > limits.of(field_table.TOTAL_PATTERNS) and total > _pattern_total(jobs):
-        return [_total_violation(field_table.TOTAL_PATTERNS, total, limits)]
+    total = _measure_patterns([job, *(other for other in jobs if other.id != job.id)])
+    if total > limits.get_value(field_table.TOTAL_PATTERNS) and total > _measure_patterns(jobs):
+        return [_make_total_violation(field_table.TOTAL_PATTERNS, total, limits)]
     return []
 
 
-def overlong_volumes(spec: RunSpec) -> list[Violation]:
+def find_overlong_volumes(spec: RunSpec) -> list[Violation]:
     """Return a violation for each persistent volume whose directory name would be too long for an agent to create."""
     limit = field_table.VOLUME_NAME
-    overlong = (size for size in _volume_names(spec) if size.amount > limit.default)
-    return [_violation(size, ServerLimits()) for size in overlong]
+    overlong = (size for size in _measure_volume_names(spec) if size.amount > limit.default)
+    return [_make_violation(size, ServerLimits()) for size in overlong]
 
 
 def definition_size(item: RunSpec | JobSpec) -> int:
@@ -142,8 +148,8 @@ def definition_size(item: RunSpec | JobSpec) -> int:
     return repeated + len(_encode(_replace(item, scaling=None, version="", versionInfo=None)))
 
 
-def _violation(overrun: _Overrun, limits: ServerLimits) -> Violation:
-    return Violation(overrun.place, limits.refusal(overrun.limit, overrun.amount), code=Code.OVER_LIMIT)
+def _make_violation(overrun: _Overrun, limits: ServerLimits) -> Violation:
+    return Violation(overrun.place, limits.describe_excess(overrun.limit, overrun.amount), code=Code.OVER_LIMIT)
 
 
 # The limits of one definition.
@@ -162,7 +168,7 @@ class _LimitedField:
 
 
 @cache
-def _limited_fields(kind: str) -> _LimitedField:
+def _build_limit_tree(kind: str) -> _LimitedField:
     """Return the limit table for an app, a pod, a group or a job as a tree of fields."""
     root = _LimitedField()
     for limit, paths in field_table.LIMIT_TABLES[kind].items():
@@ -177,61 +183,61 @@ def _limited_fields(kind: str) -> _LimitedField:
     return root
 
 
-def _overruns(item: Limited, limits: ServerLimits) -> Iterator[_Overrun]:
+def _find_overruns(item: Limited, limits: ServerLimits) -> Iterator[_Overrun]:
     """Yield each size in a definition that is over its limit."""
-    yield from _field_overruns(item, _limited_fields(_KINDS[type(item)]), "", limits)
-    yield from (size for size in _combined_sizes(item) if size.amount > limits.of(size.limit))
+    yield from _find_field_overruns(item, _build_limit_tree(_KINDS[type(item)]), "", limits)
+    yield from (size for size in _measure_combined_sizes(item) if size.amount > limits.get_value(size.limit))
 
 
-def _field_overruns(value: object, node: _LimitedField, place: str, limits: ServerLimits) -> Iterator[_Overrun]:
+def _find_field_overruns(value: object, node: _LimitedField, place: str, limits: ServerLimits) -> Iterator[_Overrun]:
     """Yield the sizes over a limit in `value` and everything in it. `node` has its limits, and `place` is its path."""
     if isinstance(value, msgspec.Struct):
         for name, child in node.children.items():
             if content := getattr(value, name):
-                yield from _field_overruns(content, child, f"{place}/{name}", limits)
+                yield from _find_field_overruns(content, child, f"{place}/{name}", limits)
     elif isinstance(value, tuple | dict):
-        yield from _over(node.entries, len(value), place, node, limits)
-        yield from _entry_overruns(value, node, place, limits)
+        yield from _check_amount(node.entries, len(value), place, node, limits)
+        yield from _find_entry_overruns(value, node, place, limits)
     elif isinstance(value, str):
-        yield from _over(node.value, len(value), place, node, limits)
+        yield from _check_amount(node.value, len(value), place, node, limits)
     elif isinstance(value, int):
-        yield from _over(node.value, value, place, node, limits)
+        yield from _check_amount(node.value, value, place, node, limits)
 
 
-def _entry_overruns(
+def _find_entry_overruns(
     entries: tuple[object, ...] | dict[str, object], node: _LimitedField, place: str, limits: ServerLimits
 ) -> Iterator[_Overrun]:
     """Yield the sizes over a limit in the items of a list, or in the keys and values of a map."""
     if isinstance(entries, tuple):
         for index, item in enumerate(entries):
-            yield from _field_overruns(item, node, f"{place}({index})", limits)
+            yield from _find_field_overruns(item, node, f"{place}({index})", limits)
         return
     for name, item in entries.items():
         entry_place = f"{place}({name[:_SHOWN_CHARACTERS]})"
-        yield from _over(field_table.NAME_LENGTH, len(name), entry_place, node, limits)
-        yield from _field_overruns(item, node.children["*"], entry_place, limits)
+        yield from _check_amount(field_table.NAME_LENGTH, len(name), entry_place, node, limits)
+        yield from _find_field_overruns(item, node.children["*"], entry_place, limits)
 
 
-def _over(
+def _check_amount(
     limit: InputLimit | None, amount: int, place: str, node: _LimitedField, limits: ServerLimits
 ) -> list[_Overrun]:
     """Return a list with one overrun if there is a limit and `amount` is above it, or else an empty list."""
-    return [_Overrun(limit, amount, place, node.path)] if limit and amount > limits.of(limit) else []
+    return [_Overrun(limit, amount, place, node.path)] if limit and amount > limits.get_value(limit) else []
 
 
-def _combined_sizes(item: Limited) -> Iterator[_Overrun]:
+def _measure_combined_sizes(item: Limited) -> Iterator[_Overrun]:
     """Yield the sizes that depend on several fields together, whether or not they are over their limits."""
     if isinstance(item, Group):
         return
     yield _Overrun(field_table.DEFINITION_SIZE, definition_size(item), "/", "/")
-    yield _Overrun(field_table.TOTAL_PATTERNS, _pattern_total([item]), "/", "/")
+    yield _Overrun(field_table.TOTAL_PATTERNS, _measure_patterns([item]), "/", "/")
     if isinstance(item, Pod):
         yield _Overrun(field_table.PORTS, len(item.endpoints), "/containers", "/containers")
     if not isinstance(item, JobSpec):
-        yield from _volume_names(item)
+        yield from _measure_volume_names(item)
 
 
-def _volume_names(spec: RunSpec) -> Iterator[_Overrun]:
+def _measure_volume_names(spec: RunSpec) -> Iterator[_Overrun]:
     """Yield for each persistent volume the bytes of the app's id plus the volume's name, whether or not they are too
     many.
     """
@@ -247,16 +253,16 @@ def _volume_names(spec: RunSpec) -> Iterator[_Overrun]:
         yield _Overrun(field_table.VOLUME_NAME, len(f"{spec.id}{name}".encode(errors="replace")), place, "/volumes")
 
 
-def _pattern_total(items: Iterable[RunSpec | JobSpec]) -> int:
+def _measure_patterns(items: Iterable[RunSpec | JobSpec]) -> int:
     """Return the total length of the distinct regular expressions in these definitions.
 
     This estimates how long a new Marathon leader blocks its event loop to compile them.
     """
-    different = {pattern for item in items for pattern in _patterns(item)}
+    different = {pattern for item in items for pattern in _list_patterns(item)}
     return sum(max(len(pattern), field_table.SHORTEST_PATTERN) for pattern in different)
 
 
-def _patterns(item: RunSpec | JobSpec) -> list[str]:
+def _list_patterns(item: RunSpec | JobSpec) -> list[str]:
     """Return the regular expressions in a definition's constraints, including the constraints of its volumes."""
     if isinstance(item, JobSpec):
         rules = item.run.placement.constraints
@@ -271,44 +277,44 @@ def _patterns(item: RunSpec | JobSpec) -> list[str]:
 # The limits of the whole tree.
 
 
-def _changed_excess(old: Group, new: Group, limits: ServerLimits) -> Iterator[Violation]:
+def _find_excess_in_changes(old: Group, new: Group, limits: ServerLimits) -> Iterator[Violation]:
     """Yield the violations of each app, pod and group at or below `new` that differs from its counterpart in `old`."""
     if new is old:
         return
     # A group without a version has not been stored yet, so none of its sizes are tolerated.
     if new.dependencies != old.dependencies or not old.version:
-        yield from _naming(new, excess(new, limits, old if old.version else None))
+        yield from _add_id_to_violations(new, find_excess(new, limits, old if old.version else None))
 
     stored: Mapping[str, RunSpec] = {**old.apps, **old.pods}
     specs: list[RunSpec] = [*new.apps.values(), *new.pods.values()]
     for spec in specs:
         if spec is not stored.get(spec.id):
-            yield from _naming(spec, excess(spec, limits, stored.get(spec.id)))
+            yield from _add_id_to_violations(spec, find_excess(spec, limits, stored.get(spec.id)))
 
     for id, group in new.groups.items():
-        yield from _changed_excess(old.groups.get(id) or Group(id), group, limits)
+        yield from _find_excess_in_changes(old.groups.get(id) or Group(id), group, limits)
 
 
-def _naming(item: RunSpec | Group, violations: list[Violation]) -> Iterator[Violation]:
+def _add_id_to_violations(item: RunSpec | Group, violations: list[Violation]) -> Iterator[Violation]:
     for violation in violations:
         yield _replace(violation, message=f"in {item.id}: {violation.message}", id=item.id)
 
 
-def _total_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
+def _find_total_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
     """Return a violation for each total of the tree that is over its limit and has grown."""
-    over = {limit: total for limit, total in _totals(new, limits).items() if total > limits.of(limit)}
-    before = _totals(old, limits) if over else {}
-    return [_total_violation(limit, total, limits) for limit, total in over.items() if total > before[limit]]
+    over = {limit: total for limit, total in _compute_totals(new, limits).items() if total > limits.get_value(limit)}
+    before = _compute_totals(old, limits) if over else {}
+    return [_make_total_violation(limit, total, limits) for limit, total in over.items() if total > before[limit]]
 
 
-def _total_violation(limit: InputLimit, total: int, limits: ServerLimits) -> Violation:
-    return Violation("/", f"with this change Marathon {limits.refusal(limit, total)}", code=Code.OVER_LIMIT)
+def _make_total_violation(limit: InputLimit, total: int, limits: ServerLimits) -> Violation:
+    return Violation("/", f"with this change Marathon {limits.describe_excess(limit, total)}", code=Code.OVER_LIMIT)
 
 
-def _totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
+def _compute_totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
     """Return the amount that counts towards each limit on the whole tree, such as the number of apps."""
-    specs, groups = run_specs(root), list(walk(root))
-    most_instances = limits.of(field_table.INSTANCES)
+    specs, groups = collect_run_specs(root), list(walk(root))
+    most_instances = limits.get_value(field_table.INSTANCES)
     # An app has patterns only in its own constraints, and in those of its container's volumes.
     constrained = [spec for spec in specs.values() if type(spec) is not App or spec.constraints or spec.container]
     return {
@@ -316,12 +322,12 @@ def _totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
         field_table.TOTAL_GROUPS: len(groups) - 1,
         # Cap each app's count, so that one stored app with a million instances does not leave the others without room.
         field_table.TOTAL_INSTANCES: sum(min(spec.instances, most_instances) for spec in specs.values()),
-        field_table.TOTAL_DEPENDENCIES: _dependency_pairs(groups),
-        field_table.TOTAL_PATTERNS: _pattern_total(constrained),
+        field_table.TOTAL_DEPENDENCIES: _estimate_dependency_pairs(groups),
+        field_table.TOTAL_PATTERNS: _measure_patterns(constrained),
     }
 
 
-def _dependency_pairs(groups: list[Group]) -> int:
+def _estimate_dependency_pairs(groups: list[Group]) -> int:
     """Return an upper bound for the number of pairs of apps in which one waits for the other, without listing the
     pairs.
 

@@ -23,9 +23,9 @@ from mesosctl.shared.marathon_model.validation import (
     id_violations,
     limit_violations,
     network_violations,
-    numbers,
     persistent_violations,
     port_violation,
+    range_violations,
     unreachable_violations,
 )
 
@@ -43,22 +43,22 @@ def validate_pod(pod: Pod, *, features: Collection[str] = ()) -> list[Violation]
     `features` are those that Marathon's `--enable_features` turns on.
     """
     violations = [
-        *_id(pod),
-        *_environment(pod.environment, "/environment"),
-        *_whole(pod),
-        *_scheduling(pod),
-        *_residency(pod),
-        *_gpus(pod, features),
+        *_validate_id(pod),
+        *_validate_environment(pod.environment, "/environment"),
+        *_validate_uniqueness(pod),
+        *_validate_scheduling(pod),
+        *_validate_residency(pod),
+        *_validate_gpus(pod, features),
         *network_violations(pod.networks, "/networks"),
     ]
     for i, volume in enumerate(pod.volumes):
-        violations.extend(_volume(volume, f"/volumes({i})"))
+        violations.extend(_validate_volume(volume, f"/volumes({i})"))
     for i, container in enumerate(pod.containers):
-        violations.extend(_container(pod, container, f"/containers({i})"))
+        violations.extend(_validate_container(pod, container, f"/containers({i})"))
     return violations
 
 
-def _id(pod: Pod) -> Iterator[Violation]:
+def _validate_id(pod: Pod) -> Iterator[Violation]:
     violations = list(id_violations(pod.id))
     yield from violations
     longest = max((len(container.name) for container in pod.containers), default=0)
@@ -66,7 +66,7 @@ def _id(pod: Pod) -> Iterator[Violation]:
         yield Violation("/id", f"may have at most {_LONGEST_IDS} characters with the longest name of a container")
 
 
-def _residency(pod: Pod) -> Iterator[Violation]:
+def _validate_residency(pod: Pod) -> Iterator[Violation]:
     """Yield the violations of the stricter scheduling rules for a pod with persistent volumes."""
     if pod.resident:
         if pod.scheduling.upgrade.maximumOverCapacity != 0:
@@ -75,14 +75,14 @@ def _residency(pod: Pod) -> Iterator[Violation]:
             yield Violation("/scheduling/unreachableStrategy", "must be disabled for a pod with persistent volumes")
 
 
-def _gpus(pod: Pod, features: Collection[str]) -> Iterator[Violation]:
+def _validate_gpus(pod: Pod, features: Collection[str]) -> Iterator[Violation]:
     for i, container in enumerate(pod.containers):
         if container.resources.gpus > 0 and "gpu_resources" not in features:
             path = f"/containers({i})/resources/gpus"
             yield Violation(path, "the feature gpu_resources is not enabled: see --enable_features")
 
 
-def _whole(pod: Pod) -> Iterator[Violation]:
+def _validate_uniqueness(pod: Pod) -> Iterator[Violation]:
     """Yield a violation if the pod has no container, or repeats a port or the name of a container, volume or
     endpoint.
     """
@@ -105,14 +105,14 @@ def _whole(pod: Pod) -> Iterator[Violation]:
             yield Violation("/containers", f"each {name} may be used only once in a pod")
 
 
-def _scheduling(pod: Pod) -> Iterator[Violation]:
+def _validate_scheduling(pod: Pod) -> Iterator[Violation]:
     """Yield the violations of a pod's scaling, executor resources, backoff, strategies and constraints."""
-    yield from numbers(pod.scaling, {"instances": 0, "maxInstances": 0}, "/scaling")
-    yield from numbers(pod.executorResources, {"cpus": 0.001, "mem": 0.001, "disk": 0}, "/executorResources")
+    yield from range_violations(pod.scaling, {"instances": 0, "maxInstances": 0}, "/scaling")
+    yield from range_violations(pod.executorResources, {"cpus": 0.001, "mem": 0.001, "disk": 0}, "/executorResources")
 
     policy = pod.scheduling
     minima = {"backoff": 0, "backoffFactor": 1, "maxLaunchDelay": 0}
-    yield from numbers(policy.backoff, minima, "/scheduling/backoff")
+    yield from range_violations(policy.backoff, minima, "/scheduling/backoff")
     for name in ("maximumOverCapacity", "minimumHealthCapacity"):
         if not 0 <= getattr(policy.upgrade, name) <= 1:
             yield Violation(f"/scheduling/upgrade/{name}", "must be between 0 and 1")
@@ -121,12 +121,12 @@ def _scheduling(pod: Pod) -> Iterator[Violation]:
     yield from unreachable_violations(policy.unreachableStrategy, "/scheduling/unreachableStrategy")
 
 
-def _environment(variables: dict[str, str | EnvSecret], path: str) -> Iterator[Violation]:
+def _validate_environment(variables: dict[str, str | EnvSecret], path: str) -> Iterator[Violation]:
     if "" in variables:
         yield Violation(f"{path}()", "must not be empty")
 
 
-def _volume(volume: PodVolume, path: str) -> Iterator[Violation]:
+def _validate_volume(volume: PodVolume, path: str) -> Iterator[Violation]:
     if not NAME.fullmatch(volume.name):
         yield Violation(f"{path}/name", f"must fully match regular expression '^{NAME.pattern}$'")
     if volume.host is not None and volume.persistent is not None:
@@ -137,14 +137,16 @@ def _volume(volume: PodVolume, path: str) -> Iterator[Violation]:
         yield from persistent_violations(volume.persistent, f"{path}/persistent")
 
 
-def _container(pod: Pod, container: PodContainer, path: str) -> Iterator[Violation]:
+def _validate_container(pod: Pod, container: PodContainer, path: str) -> Iterator[Violation]:
     """Yield the violations of one container, whose path in the pod is `path`."""
     if not NAME.fullmatch(container.name) or len(container.name) > 63:
         yield Violation(f"{path}/name", f"must fully match regular expression '^{NAME.pattern}$'")
-    yield from numbers(container.resources, {"cpus": 0.001, "mem": 0.001, "disk": 0, "gpus": 0}, f"{path}/resources")
+    yield from range_violations(
+        container.resources, {"cpus": 0.001, "mem": 0.001, "disk": 0, "gpus": 0}, f"{path}/resources"
+    )
     requested = container.resources
     yield from limit_violations(container.resourceLimits, requested.cpus, requested.mem, f"{path}/resourceLimits")
-    yield from _environment(container.environment, f"{path}/environment")
+    yield from _validate_environment(container.environment, f"{path}/environment")
     yield from fetch_violations(container.artifacts, f"{path}/artifacts")
 
     if container.exec is not None:
@@ -158,15 +160,15 @@ def _container(pod: Pod, container: PodContainer, path: str) -> Iterator[Violati
             yield Violation(f"{path}/image/pullConfig", LOGIN.message)
 
     for i, endpoint in enumerate(container.endpoints):
-        yield from _endpoint(pod, endpoint, f"{path}/endpoints({i})")
-    yield from _volume_mounts(pod, container, f"{path}/volumeMounts")
+        yield from _validate_endpoint(pod, endpoint, f"{path}/endpoints({i})")
+    yield from _validate_volume_mounts(pod, container, f"{path}/volumeMounts")
     if container.healthCheck is not None:
-        yield from _health_check(container, container.healthCheck, f"{path}/healthCheck")
+        yield from _validate_health_check(container, container.healthCheck, f"{path}/healthCheck")
     if container.lifecycle is not None:
-        yield from numbers(container.lifecycle, {"killGracePeriodSeconds": 0}, f"{path}/lifecycle")
+        yield from range_violations(container.lifecycle, {"killGracePeriodSeconds": 0}, f"{path}/lifecycle")
 
 
-def _volume_mounts(pod: Pod, container: PodContainer, path: str) -> Iterator[Violation]:
+def _validate_volume_mounts(pod: Pod, container: PodContainer, path: str) -> Iterator[Violation]:
     volumes = {volume.name for volume in pod.volumes}
     for i, mount in enumerate(container.volumeMounts):
         if mount.name not in volumes:
@@ -175,7 +177,7 @@ def _volume_mounts(pod: Pod, container: PodContainer, path: str) -> Iterator[Vio
             yield Violation(f"{path}({i})/mountPath", "must not be empty")
 
 
-def _endpoint(pod: Pod, endpoint: PodEndpoint, path: str) -> Iterator[Violation]:
+def _validate_endpoint(pod: Pod, endpoint: PodEndpoint, path: str) -> Iterator[Violation]:
     """Yield the violations of one endpoint. Which ports it must have depends on the mode of the pod's network."""
     if not NAME.fullmatch(endpoint.name):
         yield Violation(f"{path}/name", f"must fully match regular expression '^{NAME.pattern}$'")
@@ -197,8 +199,8 @@ def _endpoint(pod: Pod, endpoint: PodEndpoint, path: str) -> Iterator[Violation]
         yield Violation(f"{path}/hostPort", "must be empty, or networkNames must name the one network it is for")
 
 
-def _health_check(container: PodContainer, check: PodHealthCheck, path: str) -> Iterator[Violation]:
-    yield from numbers(check, CHECK_MINIMA, path)
+def _validate_health_check(container: PodContainer, check: PodHealthCheck, path: str) -> Iterator[Violation]:
+    yield from range_violations(check, CHECK_MINIMA, path)
     if sum(probe is not None for probe in (check.http, check.tcp, check.exec)) != 1:
         yield Violation(path, "must have one of http, tcp and exec")
 

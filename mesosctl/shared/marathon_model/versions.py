@@ -22,13 +22,13 @@ _replace = msgspec.structs.replace
 _Spec = TypeVar("_Spec", bound=RunSpec)
 
 
-def version_text(seconds: float) -> str:
+def format_version(seconds: float) -> str:
     """Return seconds since the epoch in the format of all times in Marathon's JSON: `2026-01-31T12:00:00.000Z`."""
     moment = datetime.fromtimestamp(round(seconds, 3), UTC)
     return f"{moment:%Y-%m-%dT%H:%M:%S}.{moment.microsecond // 1000:03}Z"
 
 
-def seconds(version: str) -> float:
+def parse_version(version: str) -> float:
     """Return the time of a version in seconds since the epoch."""
     return datetime.fromisoformat(version).timestamp()
 
@@ -38,8 +38,8 @@ def next_version(now: float, last: str) -> str:
 
     It is always later than `last`, even within the same millisecond or after the clock was set back.
     """
-    version = version_text(now)
-    return version if version > last else version_text(seconds(last) + 0.001)
+    version = format_version(now)
+    return version if version > last else format_version(parse_version(last) + 0.001)
 
 
 def config_version(spec: RunSpec) -> str:
@@ -51,7 +51,7 @@ def config_version(spec: RunSpec) -> str:
 
 def same_config(old: RunSpec, new: RunSpec) -> bool:
     """Return whether two definitions differ at most in the number of instances and in their versions."""
-    return _config(old) == _config(new)
+    return _normalize_config(old) == _normalize_config(new)
 
 
 def needs_restart(old: RunSpec, new: RunSpec) -> bool:
@@ -64,7 +64,7 @@ def only_scales(old: RunSpec, new: RunSpec) -> bool:
     return old.instances != new.instances and not needs_restart(old, new)
 
 
-def _config(spec: RunSpec) -> RunSpec:
+def _normalize_config(spec: RunSpec) -> RunSpec:
     """Return a copy for comparisons, without versions and instance count, and with constraints and health checks
     sorted.
     """
@@ -80,7 +80,7 @@ def _config(spec: RunSpec) -> RunSpec:
     )
 
 
-def versioned(
+def stamp_versions(
     old: Group, new: Group, version: str, *, restart: Collection[str] = (), returned: Collection[str] = ()
 ) -> Group:
     """Return the new tree with `version` set on everything that differs from the old tree, and on the groups above it.
@@ -91,10 +91,10 @@ def versioned(
     if new is old and not restart:
         return old
 
-    apps = {id: _versioned(old.apps.get(id), app, version, restart, returned) for id, app in new.apps.items()}
-    pods = {id: _versioned(old.pods.get(id), pod, version, restart, returned) for id, pod in new.pods.items()}
+    apps = {id: _stamp_spec(old.apps.get(id), app, version, restart, returned) for id, app in new.apps.items()}
+    pods = {id: _stamp_spec(old.pods.get(id), pod, version, restart, returned) for id, pod in new.pods.items()}
     groups = {
-        id: versioned(old.groups.get(id) or Group(id), group, version, restart=restart, returned=returned)
+        id: stamp_versions(old.groups.get(id) or Group(id), group, version, restart=restart, returned=returned)
         for id, group in new.groups.items()
     }
 
@@ -102,7 +102,7 @@ def versioned(
     return old if candidate == old and old.version else _replace(candidate, version=version)
 
 
-def _versioned(
+def _stamp_spec(
     before: _Spec | None, spec: _Spec, version: str, restart: Collection[str], returned: Collection[str]
 ) -> _Spec:
     """Return an app or a pod with its new `version` and `versionInfo`, or the stored one (`before`) if nothing changed.

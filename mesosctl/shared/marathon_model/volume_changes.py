@@ -52,11 +52,11 @@ def volume_violations(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iter
         yield Violation("/", f"{new.id}, which is resident, cannot change between app and pod")
         return
     field = "/volumes" if isinstance(new, Pod) else "/container/volumes"
-    for message, fix in _problems(old, new, existing):
+    for message, fix in _find_forbidden_changes(old, new, existing):
         yield Violation(field, message, fix=fix)
 
 
-def _problems(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[tuple[str, str]]:
+def _find_forbidden_changes(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[tuple[str, str]]:
     """Yield (message, fix) for volumes that would be dropped, moved to another disk or shrunk, or that cannot grow."""
     before, after, shown = dict(persistent_volumes(old)), dict(persistent_volumes(new)), shown_names(old)
     dropped = ", ".join(shown[name] for name in before if name in existing and name not in after)

@@ -45,12 +45,12 @@ def with_volume_names_of(old: App, new: App) -> App:
         return new
 
     # Map each name in the new definition to the name under which the volume is stored.
-    stored_names = _stored_names(old_paths, new_paths)
-    stored_names |= _moved(old, new, stored_names)
+    stored_names = _match_by_name_or_path(old_paths, new_paths)
+    stored_names |= _match_moved_volume(old, new, stored_names)
     # An added volume must not take the name, and with it the data, of a stored one.
     for added in sorted(new_paths.keys() - stored_names.keys()):
         stored_names[added] = (
-            _unused_name(added, {*old_paths, *new_paths, *stored_names.values()}) if added in old_paths else added
+            _find_unused_name(added, {*old_paths, *new_paths, *stored_names.values()}) if added in old_paths else added
         )
 
     # A renamed volume that was only a directory in the sandbox needs a mount to stay at its path.
@@ -59,13 +59,13 @@ def with_volume_names_of(old: App, new: App) -> App:
         if path == name and stored_names[name] != name:
             mounts.append(AppVolume(name, "RW", hostPath=stored_names[name]))
 
-    volumes = (*(_renamed(volume, stored_names) for volume in new.volumes), *mounts)
+    volumes = (*(_apply_stored_name(volume, stored_names) for volume in new.volumes), *mounts)
     if sorted(map(repr, volumes)) == sorted(map(repr, old.volumes)):
         volumes = old.volumes  # a different order alone must not cause a restart
     return replace(new, container=replace(new.container, volumes=volumes))
 
 
-def _stored_names(old_paths: dict[str, str], new_paths: dict[str, str]) -> dict[str, str]:
+def _match_by_name_or_path(old_paths: dict[str, str], new_paths: dict[str, str]) -> dict[str, str]:
     """Map the new name of each volume that keeps its name or its path to its stored name.
 
     Both arguments are results of `volume_paths`. Each stored volume is matched at most once.
@@ -86,7 +86,7 @@ def _stored_names(old_paths: dict[str, str], new_paths: dict[str, str]) -> dict[
     return stored_names
 
 
-def _moved(old: App, new: App, stored_names: dict[str, str]) -> dict[str, str]:
+def _match_moved_volume(old: App, new: App, stored_names: dict[str, str]) -> dict[str, str]:
     """Return `{new name: stored name}` for a volume that has moved to a new path, or an empty dict.
 
     A volume counts as moved if `stored_names` leaves exactly one old and one new volume unmatched. If the app has other
@@ -103,11 +103,11 @@ def _moved(old: App, new: App, stored_names: dict[str, str]) -> dict[str, str]:
     return {}
 
 
-def _unused_name(name: str, taken: Collection[str]) -> str:
+def _find_unused_name(name: str, taken: Collection[str]) -> str:
     return next(f"{name}-{number}" for number in count(2) if f"{name}-{number}" not in taken)
 
 
-def _renamed(volume: AppVolume, stored_names: dict[str, str]) -> AppVolume:
+def _apply_stored_name(volume: AppVolume, stored_names: dict[str, str]) -> AppVolume:
     """Return a persistent volume under its stored name, or a mount whose `hostPath` begins with that name."""
     if volume.persistent:
         return replace(volume, containerPath=stored_names[volume.containerPath])

@@ -13,7 +13,7 @@ from mesosctl.model.addresses import AddressKind
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 
 TIME_SERVICES = {"debian": ("systemd-timesyncd", "systemd-timesyncd"), "redhat": ("chrony", "chronyd")}
 """The package and the unit of the usual time service in each family of operating systems."""
@@ -39,7 +39,7 @@ def root(facts: Facts) -> User:
 
 
 def endpoint(address: str, port: int | str) -> str:
-    return f"{bracketed(address)}:{port}"
+    return f"{bracket_ipv6(address)}:{port}"
 
 
 def configuration_directory(cluster: Cluster) -> str:
@@ -82,7 +82,9 @@ def zookeeper_url(cluster: Cluster, path: str, *, login: bool = True) -> str:
     servers = ",".join(
         endpoint(host.address, cluster.zookeeper.client_port) for host in cluster.with_role(Role.ZOOKEEPER)
     )
-    return f"zk://{_login(cluster.zookeeper.credentials if login else None)}{servers}{path}" if servers else ""
+    return (
+        f"zk://{_format_user_info(cluster.zookeeper.credentials if login else None)}{servers}{path}" if servers else ""
+    )
 
 
 def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
@@ -101,5 +103,5 @@ def has_made_login(cluster: Cluster) -> bool:
     return bool(login and cluster.vault and login.password.value == cluster.vault.zookeeper)
 
 
-def _login(credentials: Credentials | None) -> str:
+def _format_user_info(credentials: Credentials | None) -> str:
     return f"{credentials.username}:{credentials.password.reveal()}@" if credentials else ""

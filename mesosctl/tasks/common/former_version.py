@@ -26,7 +26,7 @@ def kept_copy(path: str) -> str:
     return f"{KEPT}/files/{path.replace('/', '%')}"
 
 
-def keep(resources: Iterable[Resource], facts: Facts, packages: Mapping[str, str]) -> Command:
+def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Mapping[str, str]) -> Command:
     """Return the command that saves the files which these resources would change, unless they are saved already.
 
     It also records the current versions of `packages`, and for each file the services that it notifies.
@@ -41,7 +41,7 @@ def keep(resources: Iterable[Resource], facts: Facts, packages: Mapping[str, str
 
     words = " ".join(f"{path}:{services}" for path, services in services_by_path.items())
     versions = " ".join(f"{name}={version}" for name, version in packages.items())
-    head = f"wanted={sh(words)} versions={sh(versions)}\n{_script()}"
+    head = f"wanted={sh(words)} versions={sh(versions)}\n{_load_script()}"
     return Command(name="backup of the current version", check=f"{head}former_complete", apply=f"{head}former_keep")
 
 
@@ -50,12 +50,12 @@ def _replaces(item: Archive, facts: Facts) -> bool:
     return any(path == item.path and sha256 != item.sha256 for path, sha256 in facts.releases)
 
 
-def bring_back(services: Sequence[str]) -> list[Command]:
+def make_restore_commands(services: Sequence[str]) -> list[Command]:
     """Return the commands that restore the saved files: one for each service, and one for the shared files.
 
     A service is notified, and so restarts, if any of its files is restored.
     """
-    script = _script()
+    script = _load_script()
 
     def command(name: str, service: str, notify: tuple[str, ...]) -> Command:
         check, apply = f"{script}former_is_back {sh(service)}", f"{script}former_bring_back {sh(service)}"
@@ -65,7 +65,7 @@ def bring_back(services: Sequence[str]) -> list[Command]:
     return [*(command(f"previous files of {name}", name, (name,)) for name in services), shared]
 
 
-def discard() -> Command:
+def make_discard_command() -> Command:
     """Return the command that deletes the saved files.
 
     It deletes their list first. If it is then interrupted, the remaining files no longer count as saved.
@@ -78,7 +78,7 @@ def discard() -> Command:
 
 
 @functools.cache
-def _script() -> str:
+def _load_script() -> str:
     """Return `former_version.sh` without its comments."""
     text = importlib.resources.files(__package__).joinpath("former_version.sh").read_text()
     return "".join(line for line in text.splitlines(keepends=True) if not line.lstrip().startswith("#"))

@@ -22,7 +22,9 @@ CAs.
 """
 
 
-def get(address: str, port: str, path: str, *, tls: bool = False, credential: str = "", body: str = "") -> str:
+def make_request_command(
+    address: str, port: str, path: str, *, tls: bool = False, credential: str = "", body: str = ""
+) -> str:
     """Return a sh command that sends a GET request, and prints the response with its headers.
 
     `credential` is bash code that sets `$head` to a header line, such as the result of `make_basic_auth_command`. The
@@ -46,12 +48,12 @@ def get(address: str, port: str, path: str, *, tls: bool = False, credential: st
     return f"timeout {seconds} bash -c {sh(script)} 2>/dev/null | tr -d '\\r'"
 
 
-def packed(command: str) -> str:
+def pack_output(command: str) -> str:
     """Return a sh command that prints the output of `command` as one word, compressed and in base64."""
     return f"{command} | gzip -c | base64 -w 0"
 
 
-def unpacked(word: str) -> dict[str, Any]:
+def unpack_json_object(word: str) -> dict[str, Any]:
     """Return the JSON object in a response from `pack_output`, or an empty one if it is missing or cut off."""
     try:
         text = gzip.decompress(base64.b64decode(word)).decode()
@@ -60,7 +62,7 @@ def unpacked(word: str) -> dict[str, Any]:
         return {}
 
 
-def document_in(word: str) -> object:
+def unpack_ok_response(word: str) -> object:
     """Return the JSON in a response from `pack_output`, or None if its status is not 200 or it is cut off."""
     try:
         head, _, body = gzip.decompress(base64.b64decode(word)).partition(b"\n\n")
@@ -69,7 +71,7 @@ def document_in(word: str) -> object:
         return None
 
 
-def basic(credential: str) -> str:
+def make_basic_auth_command(credential: str) -> str:
     """Return bash code that sets `$head` to an `Authorization: Basic` header.
 
     `credential` is a bash word that expands to `user:password`.

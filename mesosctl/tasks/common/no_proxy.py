@@ -18,7 +18,7 @@ from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Clusterd, MesosPackages
 from mesosctl.support.addresses import is_address
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 
 _MOST_WILDCARDS = 16
 """A network that needs more wildcards than this is left out for Java."""
@@ -38,7 +38,7 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
 @once_per_cluster
-def exact(cluster: Cluster) -> tuple[str, ...]:
+def list_exact_hosts(cluster: Cluster) -> tuple[str, ...]:
     """Return the names and addresses that are matched literally: `no_proxy.hosts`, and the cluster's hosts.
 
     If `no_proxy.nodes` is off, the cluster's hosts are left out, except for addresses in one of the `no_proxy`
@@ -48,63 +48,69 @@ def exact(cluster: Cluster) -> tuple[str, ...]:
     for host in cluster.hosts:
         if cluster.proxy.no_proxy.nodes:
             names += host.names_in_cluster
-        elif _covered(cluster, host.address):
+        elif _is_in_a_network(cluster, host.address):
             names.append(host.address)
-    return tuple(_once(names))
+    return tuple(_deduplicate(names))
 
 
 @once_per_cluster
-def for_environment(cluster: Cluster) -> str:
+def format_for_environment(cluster: Cluster) -> str:
     """Return the value of `no_proxy` for the environment and for wgetrc. It has no spaces, which would break wget."""
     no_proxy = cluster.proxy.no_proxy
     domains = [form for domain in (*no_proxy.domains, *ZONES) for form in (domain, f".{domain}")]
-    return ",".join(_once([*exact(cluster), *METADATA, *domains, *no_proxy.cidrs, cluster.names.network]))
+    return ",".join(
+        _deduplicate([*list_exact_hosts(cluster), *METADATA, *domains, *no_proxy.cidrs, cluster.names.network])
+    )
 
 
 @once_per_cluster
-def declared(cluster: Cluster) -> tuple[str, ...]:
+def list_declared(cluster: Cluster) -> tuple[str, ...]:
     """Return the hosts, domains and networks that the inventory itself lists in `no_proxy`."""
     no_proxy = cluster.proxy.no_proxy
-    return tuple(_once([*no_proxy.hosts, *no_proxy.domains, *no_proxy.cidrs]))
+    return tuple(_deduplicate([*no_proxy.hosts, *no_proxy.domains, *no_proxy.cidrs]))
 
 
 @once_per_cluster
 def nodes_for_docker(cluster: Cluster) -> tuple[str, ...]:
     """Return the names and addresses of the cluster's hosts that Docker needs in addition to `list_declared`."""
-    return tuple(name for name in exact(cluster) if name not in declared(cluster) and not _covered(cluster, name))
+    return tuple(
+        name
+        for name in list_exact_hosts(cluster)
+        if name not in list_declared(cluster) and not _is_in_a_network(cluster, name)
+    )
 
 
 @once_per_cluster
-def for_docker(cluster: Cluster) -> str:
+def format_for_docker(cluster: Cluster) -> str:
     """Return NO_PROXY for the Docker daemon. The cluster's hosts must come last (see `tasks.proxy.docker_nodes`)."""
-    return ",".join([*declared(cluster), *nodes_for_docker(cluster)])
+    return ",".join([*list_declared(cluster), *nodes_for_docker(cluster)])
 
 
-def for_apt(cluster: Cluster, sources: Iterable[str]) -> tuple[str, ...]:
+def list_for_apt(cluster: Cluster, sources: Iterable[str]) -> tuple[str, ...]:
     """Return the servers that apt should reach directly.
 
     apt cannot match domains, so each server in one of the `no_proxy` domains is listed by name. The candidates are
     those in the host's package `sources`, and those of the inventory's repositories, which the same run may add.
     """
-    servers = {*sources, *_repository_servers(cluster)}
+    servers = {*sources, *_list_repository_servers(cluster)}
     covered = sorted(server for server in servers if _is_in_a_domain(cluster, server))
-    return tuple(_once([*exact(cluster), *covered]))
+    return tuple(_deduplicate([*list_exact_hosts(cluster), *covered]))
 
 
 @once_per_cluster
-def for_java(cluster: Cluster) -> str:
+def format_for_java(cluster: Cluster) -> str:
     """Return the value of `nonProxyHosts` for Java and Maven."""
     no_proxy = cluster.proxy.no_proxy
     domains = [form for domain in no_proxy.domains for form in (domain, f"*.{domain}")]
     networks: list[str] = []
     for cidr in no_proxy.cidrs:
-        networks += _wildcards(ipaddress.ip_network(cidr, strict=False))
-    return "|".join(_once([*(bracketed(name) for name in exact(cluster)), *domains, *networks]))
+        networks += _to_wildcards(ipaddress.ip_network(cidr, strict=False))
+    return "|".join(_deduplicate([*(bracket_ipv6(name) for name in list_exact_hosts(cluster)), *domains, *networks]))
 
 
 def covers(cluster: Cluster, target: str) -> bool:
     """Return whether the inventory's `no_proxy` settings exempt a host name or address from the proxy."""
-    return target in exact(cluster) or _is_in_a_domain(cluster, target) or _covered(cluster, target)
+    return target in list_exact_hosts(cluster) or _is_in_a_domain(cluster, target) or _is_in_a_network(cluster, target)
 
 
 def is_built_in(cluster: Cluster, target: str) -> bool:
@@ -116,7 +122,7 @@ def is_built_in(cluster: Cluster, target: str) -> bool:
     return any(f".{target}".endswith(f".{zone}") for zone in ZONES)
 
 
-def warnings(cluster: Cluster) -> list[str]:
+def list_warnings(cluster: Cluster) -> list[str]:
     """Return a sentence for each probable mistake in the inventory's `no_proxy`."""
     globs = [name for name in cluster.proxy.no_proxy.hosts if "*" in name]
     if not globs:
@@ -124,7 +130,7 @@ def warnings(cluster: Cluster) -> list[str]:
     return [f"no_proxy.hosts has {', '.join(globs)}: only Java supports wildcards; use a domain or a network instead"]
 
 
-def limitations(cluster: Cluster) -> list[str]:
+def list_limitations(cluster: Cluster) -> list[str]:
     """Return a sentence for each way in which some tools cannot honour valid entries of `no_proxy`."""
     no_proxy, tools, messages = cluster.proxy.no_proxy, cluster.proxy.tools, []
     if no_proxy.cidrs:
@@ -134,7 +140,7 @@ def limitations(cluster: Cluster) -> list[str]:
             "this cluster directly, all other addresses through the proxy"
         )
 
-    inexpressible = [cidr for cidr in no_proxy.cidrs if not _wildcards(ipaddress.ip_network(cidr, strict=False))]
+    inexpressible = [cidr for cidr in no_proxy.cidrs if not _to_wildcards(ipaddress.ip_network(cidr, strict=False))]
     if tools.maven and inexpressible:
         messages.append(
             f"Maven cannot express {', '.join(inexpressible)}: it reaches only the hosts of this cluster directly"
@@ -142,7 +148,7 @@ def limitations(cluster: Cluster) -> list[str]:
     return messages
 
 
-def _repository_servers(cluster: Cluster) -> list[str]:
+def _list_repository_servers(cluster: Cluster) -> list[str]:
     """Return the host names of the inventory's package repositories for Docker and Mesos."""
     mesos, repositories = cluster.distribution, [cluster.docker.repository]
     if isinstance(mesos, MesosPackages):
@@ -155,14 +161,14 @@ def _is_in_a_domain(cluster: Cluster, name: str) -> bool:
     return any(f".{name}".lower().endswith(f".{domain}".lower()) for domain in cluster.proxy.no_proxy.domains)
 
 
-def _covered(cluster: Cluster, target: str) -> bool:
+def _is_in_a_network(cluster: Cluster, target: str) -> bool:
     if not is_address(target):
         return False
     address = ipaddress.ip_address(target)
     return any(address in ipaddress.ip_network(cidr, strict=False) for cidr in cluster.proxy.no_proxy.cidrs)
 
 
-def _wildcards(network: Network) -> list[str]:
+def _to_wildcards(network: Network) -> list[str]:
     """Return an IPv4 network as patterns such as `10.1.*`. A prefix that ends within a byte needs several.
 
     Return nothing for IPv6, or if more than `_MOST_WILDCARDS` patterns would be needed.
@@ -177,5 +183,5 @@ def _wildcards(network: Network) -> list[str]:
     return [".".join(parts[: byte_prefix // 8]) + (".*" if byte_prefix < 32 else "") for parts in addresses]
 
 
-def _once(names: Iterable[str]) -> list[str]:
+def _deduplicate(names: Iterable[str]) -> list[str]:
     return list(dict.fromkeys(names))

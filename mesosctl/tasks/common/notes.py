@@ -6,6 +6,6 @@ from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 
 
-def note(name: str, text: str) -> Command:
+def make_note(name: str, text: str) -> Command:
     """Return a resource that changes nothing on the host, and only prints a note."""
     return Command(name=name, check=f"echo {sh(f'note: {text}')}", apply=":")

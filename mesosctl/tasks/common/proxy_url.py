@@ -21,7 +21,7 @@ class ProxyUrls(NamedTuple):
     ftp: str
 
 
-def urls(proxy: Proxy) -> ProxyUrls:
+def make_urls(proxy: Proxy) -> ProxyUrls:
     return ProxyUrls(with_login(proxy, proxy.http), with_login(proxy, proxy.https), with_login(proxy, proxy.ftp))
 
 
@@ -33,12 +33,12 @@ def with_login(proxy: Proxy, url: ProxyUrl | None) -> str:
     return f"{url.scheme}://{percent(proxy.username)}{secret}@{endpoint(url.host, url.port)}/"
 
 
-def server(address: str) -> str:
+def extract_server(address: str) -> str:
     """Return the host and port of a proxy's address, without the scheme or anything that may be a password."""
     return address.rpartition("@")[2].rpartition("://")[2].rstrip("/")
 
 
-def login(proxy: Proxy) -> str:
+def format_login(proxy: Proxy) -> str:
     """Return `user:password` without any encoding, or "" if the proxy needs no credentials."""
     if not proxy.username:
         return ""
@@ -50,19 +50,19 @@ def password(proxy: Proxy) -> str:
 
 
 @once_per_cluster
-def variables(cluster: Cluster) -> tuple[tuple[str, str], ...]:
+def list_variables(cluster: Cluster) -> tuple[tuple[str, str], ...]:
     """Return (name, value) for `http_proxy`, `no_proxy` and the like, in lower case, or nothing without a proxy."""
     proxy = cluster.proxy
     if not proxy.configured:
         return ()
     addresses = {"http_proxy": proxy.http, "https_proxy": proxy.https, "ftp_proxy": proxy.ftp}
     proxies = [(name, with_login(proxy, url)) for name, url in addresses.items() if url]
-    return (*proxies, ("no_proxy", no_proxy.for_environment(cluster)))
+    return (*proxies, ("no_proxy", no_proxy.format_for_environment(cluster)))
 
 
-def environment(cluster: Cluster) -> tuple[tuple[str, str], ...]:
+def list_package_manager_variables(cluster: Cluster) -> tuple[tuple[str, str], ...]:
     """Return the proxy variables for a package manager that mesosctl starts.
 
     They must be passed explicitly, because ssh and sudo do not read /etc/profile.d.
     """
-    return variables(cluster) if cluster.proxy.tools.packages else ()
+    return list_variables(cluster) if cluster.proxy.tools.packages else ()

@@ -16,24 +16,24 @@ from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_failure
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideItems
 from mesosctl.support.text import printable
-from mesosctl.tasks.common.local_http import unpacked
+from mesosctl.tasks.common.local_http import unpack_json_object
 
 CAUSE = "set-aside"
 _SHOWN_CHARACTERS = 80
 
 
-def read(word: str) -> tuple[SetAside, ...]:
+def parse_items(word: str) -> tuple[SetAside, ...]:
     """Return the items in a server's response, which `local_http.pack_output` has packed into one word.
 
     A server of an earlier release reports none.
     """
     try:
-        return msgspec.convert(unpacked(word), SetAsideItems).set_aside
+        return msgspec.convert(unpack_json_object(word), SetAsideItems).set_aside
     except msgspec.ValidationError:
         return ()
 
 
-def problems(items: Iterable[SetAside], fix: Callable[[SetAside], str]) -> Iterator[Problem]:
+def make_problems(items: Iterable[SetAside], fix: Callable[[SetAside], str]) -> Iterator[Problem]:
     """Yield a problem for each item. `fix` returns the advice on how to repair or delete an item."""
     for item in items:
         name = item.id if len(item.id) <= _SHOWN_CHARACTERS else f"{item.id[:_SHOWN_CHARACTERS]}…"
@@ -41,6 +41,6 @@ def problems(items: Iterable[SetAside], fix: Callable[[SetAside], str]) -> Itera
         yield Problem(CAUSE, (), message, printable(fix(item)), title="a stored item is set aside")
 
 
-def document(state: Any) -> dict[str, Any]:
+def make_document(state: Any) -> dict[str, Any]:
     """Return a server's state as JSON. `state` is a dataclass whose field `set_aside` holds such problems."""
     return {**asdict(state), "set_aside": [as_failure(problem) for problem in state.set_aside]}

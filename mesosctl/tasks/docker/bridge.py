@@ -17,7 +17,7 @@ from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 from typing import Any
 
 from mesosctl.facts import Facts
-from mesosctl.facts.network import IpRoute, ipv4
+from mesosctl.facts.network import IpRoute, parse_ipv4
 from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import File
@@ -37,7 +37,7 @@ OWN_CHOICE = ("bip", "bridge", "fixed-cidr", "default-address-pools")
 
 def resources(cluster: Cluster, facts: Facts) -> list[File]:
     """Return daemon.json with the setting `bip` added, or nothing if the bridge needs no other network."""
-    settings, network = _settings(facts), replacement(cluster, facts)
+    settings, network = _read_settings(facts), choose_bridge_network(cluster, facts)
     if settings is None or network is None:
         return []
 
@@ -51,31 +51,33 @@ def resources(cluster: Cluster, facts: Facts) -> list[File]:
     ]
 
 
-def replacement(cluster: Cluster, facts: Facts) -> IPv4Network | None:
+def choose_bridge_network(cluster: Cluster, facts: Facts) -> IPv4Network | None:
     """Return the network that mesosctl should give to the bridge in place of Docker's own choice.
 
     Returns None if Docker's choice is harmless, or if no network is free. It is also None if mesosctl must not
     interfere: the engine already runs, the operator has chosen the network, or the settings cannot be read.
     """
-    settings = _settings(facts)
+    settings = _read_settings(facts)
     if facts.docker_engine.running or settings is None or any(key in settings for key in OWN_CHOICE):
         return None
-    if not hidden(cluster, facts):
+    if not find_hidden_addresses(cluster, facts):
         return None
 
-    needed_addresses = _needed(cluster, facts)
+    needed_addresses = _collect_needed_addresses(cluster, facts)
     harmless_pools = [pool for pool in POOLS if not any(address in pool for address in needed_addresses)]
-    return _first_free(harmless_pools, _routes(facts)) or _first_free(harmless_pools, _links(facts))
+    return _find_free_pool(harmless_pools, _list_host_routes(facts)) or _find_free_pool(
+        harmless_pools, _list_direct_routes(facts)
+    )
 
 
-def hidden(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
+def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
     """Return each Docker network that hides addresses which the host needs, with the descriptions of those addresses.
 
     If the engine is not running, this predicts what happens when it starts and mesosctl does not choose the network.
     """
-    needed_addresses, routes = _needed(cluster, facts), _routes(facts)
+    needed_addresses, routes = _collect_needed_addresses(cluster, facts), _list_host_routes(facts)
     hidden_by: dict[IPv4Network, list[str]] = {}
-    for network in _networks(facts):
+    for network in _find_bridge_networks(facts):
         # A more specific route takes precedence over that of the bridge, so its addresses stay reachable.
         narrower = [route.network for route in routes if route.network.prefixlen > network.prefixlen]
         for address, name in needed_addresses.items():
@@ -84,14 +86,14 @@ def hidden(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
     return hidden_by
 
 
-def _networks(facts: Facts) -> list[IPv4Network]:
+def _find_bridge_networks(facts: Facts) -> list[IPv4Network]:
     """Return the networks of Docker's bridges, or, if the engine is not running, those that it may take at its
     start.
     """
     if facts.docker_engine.running:
         return [route.network for route in facts.network.routes if DEVICE.fullmatch(route.device)]
 
-    settings = _settings(facts)
+    settings = _read_settings(facts)
     if settings is None or not facts.network.addresses:  # nothing is known of its network
         return []
 
@@ -104,42 +106,42 @@ def _networks(facts: Facts) -> list[IPv4Network]:
     # A bridge that is left over from an earlier start keeps its network. Otherwise the choice depends on Docker's
     # version: newer ones avoid only directly connected networks, and older ones avoid all routes.
     left_over = [route.network for route in facts.network.routes if route.device == "docker0"]
-    choices = [_first_free(POOLS, routes) for routes in (_links(facts), _routes(facts))]
+    choices = [_find_free_pool(POOLS, routes) for routes in (_list_direct_routes(facts), _list_host_routes(facts))]
     return left_over or list(dict.fromkeys(filter(None, choices)))
 
 
-def _first_free(pools: Iterable[IPv4Network], routes: list[IpRoute]) -> IPv4Network | None:
+def _find_free_pool(pools: Iterable[IPv4Network], routes: list[IpRoute]) -> IPv4Network | None:
     """Return the first of the networks that overlaps none of the routes, or None."""
     return next((pool for pool in pools if not any(pool.overlaps(route.network) for route in routes)), None)
 
 
-def _routes(facts: Facts) -> list[IpRoute]:
+def _list_host_routes(facts: Facts) -> list[IpRoute]:
     """Return the host's routes, except those of Docker's own bridges."""
     return [route for route in facts.network.routes if not DEVICE.fullmatch(route.device)]
 
 
-def _links(facts: Facts) -> list[IpRoute]:
+def _list_direct_routes(facts: Facts) -> list[IpRoute]:
     """Return the host's routes to directly connected networks, except those of Docker's own bridges."""
-    return [route for route in _routes(facts) if route.direct]
+    return [route for route in _list_host_routes(facts) if route.direct]
 
 
-def _needed(cluster: Cluster, facts: Facts) -> dict[IPv4Address, str]:
+def _collect_needed_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Address, str]:
     """Return the addresses of other machines that a host has to reach, each with a description for messages."""
-    needed = {address: str(address) for address in facts.network.peers} | dict(_declared(cluster))
-    for own_address in filter(None, map(ipv4, facts.network.addresses)):
+    needed = {address: str(address) for address in facts.network.peers} | dict(_collect_inventory_addresses(cluster))
+    for own_address in filter(None, map(parse_ipv4, facts.network.addresses)):
         needed.pop(own_address, None)
     return needed
 
 
 @once_per_cluster
-def _declared(cluster: Cluster) -> Mapping[IPv4Address, str]:
+def _collect_inventory_addresses(cluster: Cluster) -> Mapping[IPv4Address, str]:
     """Return the IPv4 addresses of the inventory's proxies and hosts, each with a description for messages."""
     named = [*(("the proxy", server) for server in cluster.proxy.servers)]
     named += [(host.name, host.ip) for host in cluster.hosts]
-    return {address: f"{name} ({address})" for name, text in named if (address := ipv4(text))}
+    return {address: f"{name} ({address})" for name, text in named if (address := parse_ipv4(text))}
 
 
-def _settings(facts: Facts) -> dict[str, Any] | None:
+def _read_settings(facts: Facts) -> dict[str, Any] | None:
     """Return the settings in the daemon.json of an engine that is not running.
 
     Returns None if the file is not valid, or if the engine's command line may configure the bridge.

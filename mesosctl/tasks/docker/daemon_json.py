@@ -21,7 +21,7 @@ def parse(text: str | None) -> dict[str, Any]:
     return settings
 
 
-def mistake(text: str | None) -> str:
+def find_syntax_error(text: str | None) -> str:
     """Return why Docker would not start with this text, or "" if it can be parsed."""
     try:
         parse(text)

@@ -12,9 +12,9 @@ import re
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Packages, Resource, Service
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.docker import bridge, live_restore, registries
-from mesosctl.tasks.docker.repository import origin, own_package, source
+from mesosctl.tasks.docker.repository import choose_engine_source, find_engine_origin, get_distribution_package
 from mesosctl.templates.filters import sh
 
 TITLE = "Docker engine"
@@ -25,30 +25,33 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     On a host that is not an agent, they only remove the live-restore setup that mesosctl may have made earlier.
     """
-    engine_resources = _of_agent(cluster, facts) if host.has(Role.AGENT) else []
+    engine_resources = _build_agent_resources(cluster, facts) if host.has(Role.AGENT) else []
     return [*engine_resources, *live_restore.resources(cluster, host, facts)]
 
 
-def _of_agent(cluster: Cluster, facts: Facts) -> list[Resource]:
+def _build_agent_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return the engine's settings, packages and service for an agent.
 
     If the inventory has `docker.source: none`, mesosctl does not manage the engine, and only the registry mirrors and
     the certificates of registries are returned.
     """
-    registry_resources = [*registries.mirrors(cluster, facts), *registries.authorities(cluster, facts)]
-    if source(cluster, facts) == "none":
+    registry_resources = [
+        *registries.build_mirror_resources(cluster, facts),
+        *registries.build_ca_resources(cluster, facts),
+    ]
+    if choose_engine_source(cluster, facts) == "none":
         return registry_resources
 
     desired: list[Resource] = [*bridge.resources(cluster, facts), *registry_resources]
-    if note := found_engine(cluster, facts):
+    if note := describe_existing_engine(cluster, facts):
         desired.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {note}')}", apply=":"))
 
-    package_names = packages(origin(cluster, facts), facts)
+    package_names = list_engine_packages(find_engine_origin(cluster, facts), facts)
     if package_names and facts.package_manager:
         # Installing the package starts the engine. So it may be installed early, together with other packages, only if
         # no repository and no settings have to be in place first.
-        may_go_early = origin(cluster, facts) == "os" and not desired
-        proxy = environment(cluster)
+        may_go_early = find_engine_origin(cluster, facts) == "os" and not desired
+        proxy = list_package_manager_variables(cluster)
         desired.append(
             Packages(names=package_names, manager=facts.package_manager, proxy=proxy, may_go_early=may_go_early)
         )
@@ -60,10 +63,10 @@ def _of_agent(cluster: Cluster, facts: Facts) -> list[Resource]:
     return [*desired, Service(name=engine.service, manager=facts.init, ready=ready, restart=False)]
 
 
-def found_engine(cluster: Cluster, facts: Facts) -> str:
+def describe_existing_engine(cluster: Cluster, facts: Facts) -> str:
     """Return a note about an installed engine that mesosctl would not have chosen, or "" if there is no such engine."""
-    desired_source, engine = source(cluster, facts), facts.docker_engine
-    if origin(cluster, facts) == desired_source:
+    desired_source, engine = choose_engine_source(cluster, facts), facts.docker_engine
+    if find_engine_origin(cluster, facts) == desired_source:
         return ""
 
     text = f"uses the existing Docker engine: {engine.description}"
@@ -72,7 +75,7 @@ def found_engine(cluster: Cluster, facts: Facts) -> str:
     return f"{text}. To use the one of docker.source ({desired_source}), remove it first"
 
 
-def packages(origin: str, facts: Facts) -> tuple[str, ...]:
+def list_engine_packages(origin: str, facts: Facts) -> tuple[str, ...]:
     """Return the packages of the engine and its client for the host's OS release.
 
     `origin` is `os` for the distribution's packages, or `docker` for Docker's own. With any other value, nothing is
@@ -80,15 +83,15 @@ def packages(origin: str, facts: Facts) -> tuple[str, ...]:
     """
     if origin == "os":
         client = ("docker-cli",) if _client_is_separate(facts) else ()
-        return (own_package(facts), *client, "ca-certificates")
+        return (get_distribution_package(facts), *client, "ca-certificates")
     if origin == "docker":
-        return ("docker-ce", "docker-ce-cli", "containerd.io", *_kernel_modules(facts))
+        return ("docker-ce", "docker-ce-cli", "containerd.io", *_list_kernel_packages(facts))
     return ()
 
 
-def needed_kernel_modules(cluster: Cluster, facts: Facts) -> tuple[str, ...]:
+def list_needed_kernel_packages(cluster: Cluster, facts: Facts) -> tuple[str, ...]:
     """Return the package of kernel modules that is installed together with an agent's engine, or () if none is."""
-    return _kernel_modules(facts) if origin(cluster, facts) == "docker" else ()
+    return _list_kernel_packages(facts) if find_engine_origin(cluster, facts) == "docker" else ()
 
 
 def _client_is_separate(facts: Facts) -> bool:
@@ -97,7 +100,7 @@ def _client_is_separate(facts: Facts) -> bool:
     return facts.docker_engine.separate_client or (facts.os_id == "debian" and (not release or int(release) >= 13))
 
 
-def _kernel_modules(facts: Facts) -> tuple[str, ...]:
+def _list_kernel_packages(facts: Facts) -> tuple[str, ...]:
     """Return the package with extra modules for the running kernel, or () if dockerd does not need it.
 
     dockerd needs the iptables module addrtype. From RHEL 10 on, that is in a separate package for each kernel version.

@@ -24,7 +24,7 @@ from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.tasks.docker import containers, daemon_json, restart
-from mesosctl.tasks.docker.repository import source
+from mesosctl.tasks.docker.repository import choose_engine_source
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
@@ -56,23 +56,23 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """
     engine = facts.docker_engine
     if not _is_wanted(cluster, host, facts):
-        return _removal(facts)
-    if syntax_error := daemon_json.mistake(engine.settings):
+        return _build_removal_resources(facts)
+    if syntax_error := daemon_json.find_syntax_error(engine.settings):
         note = f"note: live-restore stays as it is, because {engine.config} is not valid: {syntax_error}"
-        return [Command(name=_name(engine), check=f"echo {sh(note)}", apply=":")]
+        return [Command(name=_describe_setting(engine), check=f"echo {sh(note)}", apply=":")]
 
-    preamble = _head(engine)
+    preamble = _build_preamble(engine)
     setting = FileCommand(
-        name=_name(engine),
+        name=_describe_setting(engine),
         check=f"{preamble}is_settled_for_good",
         apply=f"{preamble}turn_on_for_good",
         revert=f"{preamble}remove_own_setting",
         revert_if=f"[ -e {RECORD} ]",
     )
-    return [*_at_shutdown(facts), setting]
+    return [*_build_shutdown_resources(facts), setting]
 
 
-def without_own_setting(engine: DockerFacts, text: str) -> str:
+def strip_own_setting(engine: DockerFacts, text: str) -> str:
     """Return the text of daemon.json without the live-restore key that mesosctl has added.
 
     This predicts the result of the shell function `remove_own_setting`.
@@ -89,10 +89,10 @@ def _is_wanted(cluster: Cluster, host: Host, facts: Facts) -> bool:
     if not (cluster.docker.live_restore and has_docker_tasks and cluster.can(Capability.DOCKER_RESTART)):
         return False
     engine = facts.docker_engine
-    return source(cluster, facts) != "none" or engine.running or engine.has_own_live_restore
+    return choose_engine_source(cluster, facts) != "none" or engine.running or engine.has_own_live_restore
 
 
-def _at_shutdown(facts: Facts) -> list[Resource]:
+def _build_shutdown_resources(facts: Facts) -> list[Resource]:
     """Return the script and the systemd drop-in that let Docker stop its containers when the host shuts down."""
     if facts.init != "systemd":
         return []
@@ -100,33 +100,33 @@ def _at_shutdown(facts: Facts) -> list[Resource]:
     engine = facts.docker_engine
     script = Shutdown(record=RECORD, config=engine.config, docker=engine.client or "docker")
     return [
-        _unit_reload_at_reset(engine),
+        _build_daemon_reload_for_reset(engine),
         File(path=SCRIPT, content=render(SCRIPT[1:], script), reread_by=(engine.service,)),
         File(path=DROP_IN, content=render(DROP_IN[1:], DropIn(SCRIPT))),
-        _unit_reload(engine),
+        _build_daemon_reload(engine),
     ]
 
 
-def _removal(facts: Facts) -> list[Resource]:
+def _build_removal_resources(facts: Facts) -> list[Resource]:
     """Return the resources that remove the setting and the shutdown files, as far as mesosctl has added them."""
     engine = facts.docker_engine
     desired: list[Resource] = []
     if engine.has_own_live_restore:
-        remove = f"{_head(engine)}remove_own_setting"
-        name, is_ours = f"removal of {_name(engine)}", f"[ -e {RECORD} ]"
+        remove = f"{_build_preamble(engine)}remove_own_setting"
+        name, is_ours = f"removal of {_describe_setting(engine)}", f"[ -e {RECORD} ]"
         desired.append(Command(name=name, check=f"! {is_ours}", apply=remove, revert=remove, revert_if=is_ours))
 
     if files := [FileReverted(path=path) for path in (DROP_IN, SCRIPT) if path in facts.ownership.paths]:
-        desired += [_unit_reload_at_reset(engine), *files, _unit_reload(engine)]
+        desired += [_build_daemon_reload_for_reset(engine), *files, _build_daemon_reload(engine)]
     return desired
 
 
-def _unit_reload(engine: DockerFacts) -> Command:
+def _build_daemon_reload(engine: DockerFacts) -> Command:
     """Return the command that runs `systemctl daemon-reload` after the drop-in has been added or removed.
 
     The drop-in cannot simply notify the service, because the next run would then restart Docker.
     """
-    is_loaded = _is_loaded(engine)
+    is_loaded = _build_drop_in_test(engine)
     return Command(
         name="systemd knows how Docker stops at shutdown",
         check=f"if [ -e {DROP_IN} ]; then {is_loaded}; else ! {is_loaded}; fi",
@@ -134,26 +134,26 @@ def _unit_reload(engine: DockerFacts) -> Command:
     )
 
 
-def _unit_reload_at_reset(engine: DockerFacts) -> Command:
+def _build_daemon_reload_for_reset(engine: DockerFacts) -> Command:
     """Return a command that does nothing when applied, and runs `systemctl daemon-reload` when it is reverted.
 
     `mesosctl reset` reverts resources in reverse order. So this one must be listed before the files, in order to run
     after they are deleted.
     """
     name, reload = "systemd's copy of the drop-in for shutdowns", "systemctl daemon-reload"
-    return Command(name=name, check=":", apply=":", revert=reload, revert_if=_is_loaded(engine))
+    return Command(name=name, check=":", apply=":", revert=reload, revert_if=_build_drop_in_test(engine))
 
 
-def _is_loaded(engine: DockerFacts) -> str:
+def _build_drop_in_test(engine: DockerFacts) -> str:
     """Return a shell test of whether systemd has loaded the drop-in."""
     return f"systemctl show -p ExecStop {sh(engine.service)}.service | grep -qF {SCRIPT}"
 
 
-def _name(engine: DockerFacts) -> str:
+def _describe_setting(engine: DockerFacts) -> str:
     return f"live-restore in {engine.config}"
 
 
-def _head(engine: DockerFacts) -> str:
+def _build_preamble(engine: DockerFacts) -> str:
     """Return the shell variables and functions that precede each call of a function in live_restore.sh."""
     variables = f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}"
-    return f"{variables}\n{restart.functions()}{containers.script('live_restore.sh')}"
+    return f"{variables}\n{restart.read_restart_script()}{containers.read_script('live_restore.sh')}"

@@ -26,7 +26,7 @@ from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.settings import formats
 from mesosctl.tasks.docker import bridge, daemon_json, live_restore, restart
-from mesosctl.tasks.docker.repository import source
+from mesosctl.tasks.docker.repository import choose_engine_source
 from mesosctl.templates.filters import sh
 
 SETTING = "registry-mirrors"
@@ -38,9 +38,9 @@ Docker reads every `.crt` file in that folder at each pull, so the operator's ow
 """
 
 
-def authorities(cluster: Cluster, facts: Facts) -> list[Resource]:
+def build_ca_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return a file of CA certificates for each registry, and revert the files that are no longer in the inventory."""
-    pem_by_path = _certificates(cluster)
+    pem_by_path = _collect_ca_certificates(cluster)
     managed_paths = filter(re.compile(AUTHORITY.format("[^/]+")).fullmatch, sorted(facts.ownership.paths))
     return [
         *(File(path=path, content=pem) for path, pem in pem_by_path.items()),
@@ -49,7 +49,7 @@ def authorities(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 
 @once_per_cluster
-def _certificates(cluster: Cluster) -> dict[str, str]:
+def _collect_ca_certificates(cluster: Cluster) -> dict[str, str]:
     """Return the CA certificates of the registries as PEM text, by their path on the hosts.
 
     Only certificates are taken from the operator's files. Those may also hold a private key, which must not reach the
@@ -66,7 +66,7 @@ def _certificates(cluster: Cluster) -> dict[str, str]:
     return {AUTHORITY.format(registry): pem for registry, pem in pems.items()}
 
 
-def untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) -> list[str]:
+def find_registries_untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) -> list[str]:
     """Return the registries whose CA this engine ignores when it requests an access token from them.
 
     Docker 29.0 to 29.4 verify that request with the system's trust store alone. That store has the certificates from
@@ -82,27 +82,29 @@ def untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) -> list[str]:
     ]
 
 
-def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
+def build_mirror_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return the command that brings the registry mirrors in daemon.json in line with the inventory.
 
     Returns nothing if mesosctl has no mirrors to add or remove. It also returns nothing if daemon.json is not valid,
     which `find_mirror_refusals` reports.
     """
     engine, declared = facts.docker_engine, cluster.docker.mirrors
-    if (not declared and engine.own_mirrors is None) or _unreadable(engine):
+    if (not declared and engine.own_mirrors is None) or _find_settings_error(engine):
         return []
 
     # The bridge's setting is written to daemon.json just before this command runs, so start from that content.
-    with_bridge = [] if source(cluster, facts) == "none" else bridge.resources(cluster, facts)
+    with_bridge = [] if choose_engine_source(cluster, facts) == "none" else bridge.resources(cluster, facts)
     text = with_bridge[0].content if with_bridge else engine.settings or ""
 
     preamble = (
         f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}\n"
-        f"{restart.functions()}{_functions()}"
+        f"{restart.read_restart_script()}{_read_mirror_script()}"
     )
-    apply_variables = _variables(text, declared, engine.own_mirrors or ())
+    apply_variables = _build_mirror_variables(text, declared, engine.own_mirrors or ())
     # `mesosctl reset` removes the live-restore setting before it removes the mirrors.
-    revert_variables = _variables(live_restore.without_own_setting(engine, text), (), engine.own_mirrors or ())
+    revert_variables = _build_mirror_variables(
+        live_restore.strip_own_setting(engine, text), (), engine.own_mirrors or ()
+    )
 
     subject = f"registry mirrors {', '.join(declared)}" if declared else "removal of registry mirrors"
     command = FileCommand(
@@ -115,10 +117,10 @@ def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
     return [command]
 
 
-def refusals(cluster: Cluster, host: str, facts: Facts) -> Iterator[Problem]:
+def find_mirror_refusals(cluster: Cluster, host: str, facts: Facts) -> Iterator[Problem]:
     """Yield a problem for each reason why the host's registry mirrors cannot be changed."""
     engine = facts.docker_engine
-    if (cluster.docker.mirrors or engine.own_mirrors is not None) and (settings_error := _unreadable(engine)):
+    if (cluster.docker.mirrors or engine.own_mirrors is not None) and (settings_error := _find_settings_error(engine)):
         what = f"the registry mirrors cannot be changed, because {engine.config} is not valid: {settings_error}"
         yield Problem("docker-mirrors", (host,), what, "repair that file; Docker would not start again with it")
 
@@ -127,16 +129,16 @@ def refusals(cluster: Cluster, host: str, facts: Facts) -> Iterator[Problem]:
         yield Problem("docker-mirrors", (host,), what, "move that mirror from Docker's options to docker.mirrors")
 
 
-def _unreadable(engine: DockerFacts) -> str:
+def _find_settings_error(engine: DockerFacts) -> str:
     """Return what is wrong with daemon.json or with its list of mirrors, or "" if both are valid."""
-    if syntax_error := daemon_json.mistake(engine.settings):
+    if syntax_error := daemon_json.find_syntax_error(engine.settings):
         return syntax_error
     listed = daemon_json.parse(engine.settings).get(SETTING) or []
     is_list = isinstance(listed, list) and all(isinstance(address, str) for address in listed)
     return "" if is_list else f"{SETTING} is not a list of addresses"
 
 
-def _variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> str:
+def _build_mirror_variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> str:
     """Return a line of shell that sets the input variables of mirrors.sh. The head of that file explains them.
 
     `text` is the current content of daemon.json. `declared` are the mirrors that mesosctl should add, and `recorded`
@@ -149,16 +151,16 @@ def _variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> s
     own_mirrors = [address for address in declared if address not in operator_urls]
     all_mirrors = [*own_mirrors, *operator_mirrors]
 
-    def formatted(values: dict[str, object]) -> str:
+    def format_json(values: dict[str, object]) -> str:
         return json.dumps(values, indent=2) + "\n" if values else ""
 
-    to_reload = formatted(settings | {SETTING: all_mirrors})
+    to_reload = format_json(settings | {SETTING: all_mirrors})
     if all_mirrors == current_mirrors:
         after = text
     elif all_mirrors:
         after = to_reload
     else:
-        after = formatted({key: value for key, value in settings.items() if key != SETTING})
+        after = format_json({key: value for key, value in settings.items() if key != SETTING})
 
     in_effect = "".join(dict.fromkeys(f"{address.rstrip('/')}/ " for address in all_mirrors))
     variables = {
@@ -176,5 +178,5 @@ def _digest(text: str) -> str:
 
 
 @functools.cache
-def _functions() -> str:
+def _read_mirror_script() -> str:
     return without_comments(importlib.resources.files(__package__).joinpath("mirrors.sh").read_text())

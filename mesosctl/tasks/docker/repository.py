@@ -18,8 +18,8 @@ from mesosctl.facts.docker import AptSource
 from mesosctl.model import Cluster, DockerSettings, Host, Role
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.common.proxy_url import environment
-from mesosctl.tasks.packages.apt_key import signing_key
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
+from mesosctl.tasks.packages.apt_key import install_signing_key
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
@@ -49,7 +49,7 @@ class YumRepository(NamedTuple):
     """Whether the repository is reached without the proxy that dnf.conf sets."""
 
 
-def source(cluster: Cluster, facts: Facts) -> str:
+def choose_engine_source(cluster: Cluster, facts: Facts) -> str:
     """Return where the inventory wants this host's engine to come from.
 
     The result is `os` for the distribution's packages, `docker` for Docker's repository, or `none` if mesosctl does not
@@ -57,49 +57,57 @@ def source(cluster: Cluster, facts: Facts) -> str:
     """
     if cluster.docker.source != "auto":
         return cluster.docker.source
-    return "os" if own_package(facts) else "docker"
+    return "os" if get_distribution_package(facts) else "docker"
 
 
-def own_package(facts: Facts) -> str:
+def get_distribution_package(facts: Facts) -> str:
     """Return the name of the distribution's own Docker package, or "" if it has none."""
     if facts.os_id == "amzn":
         return "docker"
     return "" if facts.family == "redhat" else "docker.io"
 
 
-def origin(cluster: Cluster, facts: Facts) -> str:
+def find_engine_origin(cluster: Cluster, facts: Facts) -> str:
     """Return where the host's installed engine came from, or else where a new one will come from.
 
     The values are those of `choose_engine_source`, and also `other`: an engine that mesosctl did not install, and that
     is not the distribution's package either.
     """
-    desired_source, engine = source(cluster, facts), facts.docker_engine
+    desired_source, engine = choose_engine_source(cluster, facts), facts.docker_engine
     if desired_source == "none" or not engine.path:
         return desired_source
-    if engine.package and engine.package == own_package(facts):
+    if engine.package and engine.package == get_distribution_package(facts):
         return "os"
     return "docker" if engine.package == "docker-ce" and engine.ours else "other"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that add Docker's repository, or that revert its file if the host does not need it."""
-    needs_repository = host.has(Role.AGENT) and origin(cluster, facts) == "docker" and not existing(cluster, facts)
+    needs_repository = (
+        host.has(Role.AGENT)
+        and find_engine_origin(cluster, facts) == "docker"
+        and not find_existing_sources(cluster, facts)
+    )
     if facts.package_manager == "apt":
-        return _apt(cluster, facts) if needs_repository else [FileReverted(path=SOURCES, notify=("apt-lists",))]
+        return (
+            _build_apt_resources(cluster, facts)
+            if needs_repository
+            else [FileReverted(path=SOURCES, notify=("apt-lists",))]
+        )
     if facts.package_manager in ("dnf", "yum"):
         if not needs_repository:
             return [FileReverted(path=REPO)]
-        return [_yum(cluster, facts), *_notes_on_outdated_folder(cluster, facts)]
+        return [_build_yum_repo_file(cluster, facts), *_warn_about_outdated_folder(cluster, facts)]
     return []
 
 
-def existing(cluster: Cluster, facts: Facts) -> list[AptSource]:
+def find_existing_sources(cluster: Cluster, facts: Facts) -> list[AptSource]:
     """Return the apt sources of Docker's repository for this OS release that the host has apart from mesosctl's."""
     place = (_without_scheme(_apt_address(cluster, facts)), facts.os_codename)
     return [item for item in facts.docker_engine.sources if (_without_scheme(item.address), item.release) == place]
 
 
-def address_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]:
+def locate_repository_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]:
     """Return the address of Docker's repository for a host, and the URL of its signing key.
 
     For apt, the address is followed by the suite and the component. For rpms, it contains the major release, by which
@@ -140,7 +148,7 @@ def _choose_rpm_folder(cluster: Cluster, facts: Facts) -> str:
     return "centos" if is_mirror else "rhel"
 
 
-def _notes_on_outdated_folder(cluster: Cluster, facts: Facts) -> list[Resource]:
+def _warn_about_outdated_folder(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return a note for a host that stays with the folder centos/8, unless the inventory asks for that folder."""
     is_outdated = _major_release(facts) == "8" and _choose_rpm_folder(cluster, facts) == "centos"
     if not is_outdated or cluster.docker.rpm_folder != "auto":
@@ -166,14 +174,14 @@ def _without_scheme(address: str) -> str:
     return address.partition("://")[2]
 
 
-def _apt(cluster: Cluster, facts: Facts) -> list[Resource]:
+def _build_apt_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return the resources that add the repository to apt: CA certificates, the signing key and the source."""
     address = _apt_address(cluster, facts)
-    _, key = address_and_key(cluster, facts)
+    _, key = locate_repository_and_key(cluster, facts)
     content = render(SOURCES[1:], AptEntry(KEY, address, facts.os_codename, cluster.docker.channel))
     return [
-        Packages(names=("ca-certificates",), manager="apt", proxy=environment(cluster)),
-        signing_key(
+        Packages(names=("ca-certificates",), manager="apt", proxy=list_package_manager_variables(cluster)),
+        install_signing_key(
             cluster,
             "signing key of Docker's repository",
             address=key,
@@ -184,13 +192,13 @@ def _apt(cluster: Cluster, facts: Facts) -> list[Resource]:
     ]
 
 
-def _yum(cluster: Cluster, facts: Facts) -> File:
-    address, key = address_and_key(cluster, facts)
-    values = YumRepository(address, cluster.docker.channel, key, _direct(cluster))
+def _build_yum_repo_file(cluster: Cluster, facts: Facts) -> File:
+    address, key = locate_repository_and_key(cluster, facts)
+    values = YumRepository(address, cluster.docker.channel, key, _bypasses_proxy(cluster))
     return File(path=REPO, content=render(REPO[1:], values))
 
 
-def _direct(cluster: Cluster) -> bool:
+def _bypasses_proxy(cluster: Cluster) -> bool:
     """Return whether the inventory exempts Docker's repository from the proxy that dnf and yum are set up to use.
 
     Their proxy setting has no list of exceptions, so the repository's own file must turn the proxy off.

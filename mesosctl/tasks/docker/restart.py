@@ -43,11 +43,15 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
         ready=f"{sh(client)} version >/dev/null",
     )
 
-    preamble = f"service={sh(engine.service)} docker={sh(client)} config={sh(engine.config)}\n{functions()}"
+    preamble = f"service={sh(engine.service)} docker={sh(client)} config={sh(engine.config)}\n{read_restart_script()}"
     wait_for_containers = AroundRestart(
         name="containers after the restart of Docker", check=f'{preamble}[ ! -e "$R" ]', apply=f"{preamble}settle"
     )
-    restart = _with_tasks(service, facts, preamble + containers.functions(agent_dir)) if agent_dir else [service]
+    restart = (
+        _wrap_with_task_replacement(service, facts, preamble + containers.build_shell_functions(agent_dir))
+        if agent_dir
+        else [service]
+    )
 
     # A stopped engine has no containers to protect. But if an earlier run restarted it and did not see it come up, that
     # run's clean-up is still due.
@@ -60,17 +64,17 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
         apply="echo 'see its log'; false",
     )
     survivors = "containers other than tasks" if agent_dir else "containers"
-    return [must_respond, *_before(engine, preamble, kept=survivors), *restart, wait_for_containers]
+    return [must_respond, *_prepare_restart(engine, preamble, kept=survivors), *restart, wait_for_containers]
 
 
-def _with_tasks(service: Service, facts: Facts, preamble: str) -> list[Resource]:
+def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -> list[Resource]:
     """Return the restart of Docker, between the two steps that replace the agent's Docker tasks.
 
     The first step stops the agent, if mesosctl manages its service. The second stops the tasks' old containers, and
     starts the agent again.
     """
     is_ours = AGENT in facts.mesos.installed and AGENT not in facts.mesos.strangers
-    preamble += f"manager={facts.init} agent={AGENT if is_ours else ''}\n{containers.script('tasks_restart.sh')}"
+    preamble += f"manager={facts.init} agent={AGENT if is_ours else ''}\n{containers.read_script('tasks_restart.sh')}"
     return [
         AroundRestart(name=TASKS_RESTART, check=f"{preamble}! due || tasks_held", apply=f"{preamble}hold_tasks"),
         service,
@@ -78,18 +82,18 @@ def _with_tasks(service: Service, facts: Facts, preamble: str) -> list[Resource]
     ]
 
 
-def _before(engine: DockerFacts, preamble: str, *, kept: str) -> list[Resource]:
+def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[Resource]:
     """Return the resource that runs just before the restart, if one is needed.
 
     Normally it turns live-restore on. If daemon.json is not valid, it blocks the restart instead. If live-restore
     cannot be turned on, it only tells the operator which containers will stop. `kept` describes, for the output, the
     containers that keep running.
     """
-    if syntax_error := daemon_json.mistake(engine.settings):
+    if syntax_error := daemon_json.find_syntax_error(engine.settings):
         name = f"{engine.config} is not valid ({syntax_error}), and Docker would not start again"
         return [Obstacle(name=name, check=f"{preamble}! due", apply="echo 'repair that file first'; false")]
 
-    reason = why_containers_end(engine)
+    reason = find_live_restore_obstacle(engine)
     if not reason:
         keep = AroundRestart(
             name=f"live-restore while Docker restarts, so that {kept} keep running",
@@ -104,7 +108,7 @@ def _before(engine: DockerFacts, preamble: str, *, kept: str) -> list[Resource]:
     return [AroundRestart(name=name, check=f'{preamble}[ "$w" = 1 ] || ! due', apply=":")]
 
 
-def why_containers_end(engine: DockerFacts) -> str:
+def find_live_restore_obstacle(engine: DockerFacts) -> str:
     """Return why live-restore cannot be turned on without changing the operator's settings, or "" if it can."""
     if engine.live_restore:
         return ""
@@ -115,6 +119,6 @@ def why_containers_end(engine: DockerFacts) -> str:
     return ""
 
 
-def functions() -> str:
+def read_restart_script() -> str:
     """Return the shell functions of restart.sh."""
-    return containers.script("restart.sh")
+    return containers.read_script("restart.sh")

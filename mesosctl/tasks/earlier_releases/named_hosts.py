@@ -46,7 +46,7 @@ def agent_listens_on_all(facts: Facts) -> bool:
     return bool(agent and agent.started and "ip" not in agent.flags)
 
 
-def configured_peers(facts: Facts) -> set[str]:
+def collect_configured_peers(facts: Facts) -> set[str]:
     """Return the names and addresses of cluster hosts that appear in this host's configuration."""
     servers = facts.identity.record.servers if facts.identity.record else ()
     ensemble = (peer.address for peer in facts.zookeeper.peers.values())

@@ -10,6 +10,6 @@ from mesosctl.resources.types import Block
 from mesosctl.tasks.common import root
 
 
-def removed(facts: Facts) -> Block:
+def build_block_removal(facts: Facts) -> Block:
     """Return the resource that removes the block. A `Block` with empty content does that."""
     return Block(path=f"{root(facts).home}/.ssh/config", name="nodes", content="")

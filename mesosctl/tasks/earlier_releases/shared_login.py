@@ -22,10 +22,10 @@ def keep_while_needed(cluster: Cluster, facts: Mapping[str, Facts], updated: Col
     can rely on the updated masters. If no host uses or accepts the shared credential, the cluster is returned
     unchanged.
     """
-    if not logins.agents_have_own(cluster):
+    if not logins.agents_have_own_credentials(cluster):
         return cluster
 
-    waiting_agents = _waiting(cluster, facts, updated)
+    waiting_agents = _find_waiting_agents(cluster, facts, updated)
     login_states = [host_facts.mesos.logins for host_facts in facts.values()]
     if not any(state.accepts_shared or state.uses_shared for state in login_states):
         return cluster
@@ -41,7 +41,7 @@ def is_in_use(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     )
 
 
-def ended(cluster: Cluster) -> Cluster:
+def refuse_shared_login(cluster: Cluster) -> Cluster:
     """Return a copy of the cluster in which the masters refuse the shared credential."""
     return replace(cluster, shared_login=SharedLogin(accepted=False))
 
@@ -51,7 +51,7 @@ def knows_logins(facts: Facts) -> bool:
     return bool(facts.mesos.master and "logins" in facts.mesos.master.flags)
 
 
-def _waiting(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> frozenset[str]:
+def _find_waiting_agents(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> frozenset[str]:
     """Return the names of the agents that must use the shared credential, because some master may accept no other."""
     skipped_masters = [facts.get(host.name) for host in cluster.with_role(Role.MASTER) if host.name not in updated]
     states = {host.name: facts[host.name].mesos.logins for host in cluster.with_role(Role.AGENT) if host.name in facts}

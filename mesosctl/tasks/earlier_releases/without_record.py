@@ -15,38 +15,38 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Role
-from mesosctl.model.record import Author, Member, Record, RecordedChange, by_address
+from mesosctl.model.record import Author, Member, Record, RecordedChange, sort_by_address
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import Revocation, agent_principal, merge_revocations, unrevoked
+from mesosctl.model.vault import Revocation, agent_principal, drop_revoked, merge_revocations
 from mesosctl.security import vault
 
 AUTHOR = Author(user="an earlier release of mesosctl")
 """The author that the record shows for changes which this module has inferred."""
 
 
-def with_revocations(record: Record, servers: Iterable[Facts]) -> Record:
+def add_server_revocations(record: Record, servers: Iterable[Facts]) -> Record:
     """Return the record with the revocations that are stored on the masters added to it.
 
     If a member's certificate is revoked on the masters but not in the record, an older release has removed that member.
     It is then removed from the record too.
     """
-    revoked = merge_revocations(record.revoked, *(_revocations(server) for server in servers))
+    revoked = merge_revocations(record.revoked, *(_read_revocations(server) for server in servers))
     if revoked == record.revoked:
         return record
 
-    issued = unrevoked(record.issued, revoked)
+    issued = drop_revoked(record.issued, revoked)
     revoked_names = {entry.holder.removeprefix(agent_principal("")) for entry in set(record.issued) - set(issued)}
     removed = [member for member in record.members if member.name in revoked_names]
     return replace(
         record,
         members=tuple(member for member in record.members if member not in removed),
-        changes=(*record.changes, *(_change(record, member, before=member.roles) for member in removed)),
+        changes=(*record.changes, *(_make_change(record, member, before=member.roles) for member in removed)),
         issued=issued,
         revoked=revoked,
     )
 
 
-def with_members(record: Record, servers: Collection[Facts], listed: Collection[str]) -> Record:
+def add_configured_members(record: Record, servers: Collection[Facts], listed: Collection[str]) -> Record:
     """Return the record with the hosts added that only the servers' configuration files know.
 
     `listed` has the names and addresses in the inventory. Those hosts are not added, nor are any that the record knows.
@@ -57,9 +57,9 @@ def with_members(record: Record, servers: Collection[Facts], listed: Collection[
     ensembles = [server.zookeeper.peers for server in servers if server.zookeeper.ours]
     zookeeper_ids = [{peer.address.strip("[]"): str(number) for number, peer in peers.items()} for peers in ensembles]
     addresses_by_role = {
-        Role.AGENT: _common(master.identity.agents for master in masters),
-        Role.MASTER: _common(master.mesos.masters for master in masters),
-        Role.ZOOKEEPER: _common(zookeeper_ids),
+        Role.AGENT: _intersect(master.identity.agents for master in masters),
+        Role.MASTER: _intersect(master.mesos.masters for master in masters),
+        Role.ZOOKEEPER: _intersect(zookeeper_ids),
     }
 
     known = {*listed, *record.roles, *record.other_addresses, *(change.address for change in record.changes)}
@@ -69,11 +69,13 @@ def with_members(record: Record, servers: Collection[Facts], listed: Collection[
         settings = {"zookeeper_id": zookeeper_ids[0][address]} if address in addresses_by_role[Role.ZOOKEEPER] else {}
         new_members.append(Member(name=address, address=address, roles=roles, settings=settings))
 
-    changes = [_change(record, member, after=member.roles) for member in new_members if record.revision]
-    return replace(record, members=by_address((*record.members, *new_members)), changes=(*record.changes, *changes))
+    changes = [_make_change(record, member, after=member.roles) for member in new_members if record.revision]
+    return replace(
+        record, members=sort_by_address((*record.members, *new_members)), changes=(*record.changes, *changes)
+    )
 
 
-def certified_servers(state: ClusterState) -> set[str]:
+def read_certified_servers(state: ClusterState) -> set[str]:
     """Return the addresses of the servers for which a state folder on the control machine has certificates.
 
     Raises MesosctlError if the folder's vault, which holds the certificates, cannot be read.
@@ -86,14 +88,14 @@ def certified_servers(state: ClusterState) -> set[str]:
     }
 
 
-def _revocations(server: Facts) -> tuple[Revocation, ...]:
+def _read_revocations(server: Facts) -> tuple[Revocation, ...]:
     """Return the revocations that are stored on a server, or () if they are missing or malformed."""
     with suppress(ValueError, TypeError, LookupError):
-        return vault.revocations(json.loads(server.record.seeds)["revoked"])
+        return vault.parse_revocations(json.loads(server.record.seeds)["revoked"])
     return ()
 
 
-def _change(
+def _make_change(
     record: Record, member: Member, before: tuple[str, ...] = (), after: tuple[str, ...] = ()
 ) -> RecordedChange:
     """Return the entry for the record's history that says how a member's roles have changed."""
@@ -107,7 +109,7 @@ def _change(
     )
 
 
-def _common(lists: Iterable[Iterable[str]]) -> set[str]:
+def _intersect(lists: Iterable[Iterable[str]]) -> set[str]:
     """Return the addresses that are in all the lists, or an empty set if there are no lists."""
     sets = [set(addresses) for addresses in lists]
     return set.intersection(*sets) if sets else set()

@@ -16,9 +16,9 @@ TITLE = "Obsolete firewall rules"
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the command that removes the host's obsolete rules, or nothing if it has none."""
-    obsolete = rules.obsolete(cluster, host, facts)
+    obsolete = rules.list_obsolete_rules(cluster, host, facts)
     if not obsolete:
         return []
-    name = f"{facts.firewall.active}: close {rules.summary(obsolete)}"
-    check, apply = edit.program("has_forgotten_rules", obsolete), edit.program("remove_rules", obsolete)
+    name = f"{facts.firewall.active}: close {rules.summarize_rules(obsolete)}"
+    check, apply = edit.build_program("has_forgotten_rules", obsolete), edit.build_program("remove_rules", obsolete)
     return [Command(name=name, check=check, apply=apply)]

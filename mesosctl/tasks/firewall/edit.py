@@ -14,7 +14,7 @@ from mesosctl.facts.firewall import FirewallRule
 from mesosctl.resources.program import without_comments
 
 
-def program(function: str, rules: Iterable[FirewallRule]) -> str:
+def build_program(function: str, rules: Iterable[FirewallRule]) -> str:
     """Return a shell program that calls one function of edit.sh, such as `add_rules`, on the given rules.
 
     The function is called once for each combination of zone and store, with all the rules that belong there. A store is

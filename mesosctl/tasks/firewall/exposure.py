@@ -42,23 +42,23 @@ class ExposedPort(NamedTuple):
     gap: FirewallGap
 
 
-def exposures(cluster: Cluster, host: Host, facts: Facts) -> Iterator[ExposedPort]:
+def find_exposed_ports(cluster: Cluster, host: Host, facts: Facts) -> Iterator[ExposedPort]:
     """Yield each port of the host that everybody can reach although only the cluster should.
 
     The SSH port is not reported, and neither is a zone that accepts all traffic. Both are the operator's decision.
     """
-    zones = rules.zones_of_host(host, facts)
-    gaps = [gap for zone in zones for gap in _gaps_of_zone(zone, facts.firewall)]
-    gaps += _gaps_of_rules(facts.firewall, zones)
+    zones = rules.find_host_zones(host, facts)
+    gaps = [gap for zone in zones for gap in _find_gaps_in_zone(zone, facts.firewall)]
+    gaps += _find_gaps_in_rules(facts.firewall, zones)
 
-    for port in ports.incoming(cluster, host):
+    for port in ports.list_incoming_ports(cluster, host):
         if port.number == host.sshd_port or rules.is_public(cluster, host, port):
             continue
         if gap := next((gap for gap in gaps if gap.includes(port)), None):
             yield ExposedPort(port, gap)
 
 
-def _gaps_of_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[FirewallGap]:
+def _find_gaps_in_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[FirewallGap]:
     """Yield a gap for each TCP port that a firewalld zone opens, by a service or directly."""
     place = f"in firewalld's zone {zone.name}"
     remove = f"run `firewall-cmd --zone={zone.name} --remove-{{}}` with and without --permanent"
@@ -70,7 +70,7 @@ def _gaps_of_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[FirewallGap]:
             yield FirewallGap(entry.removesuffix("/tcp"), f"{entry} {place}", remove.format(f"port={entry}"))
 
 
-def _gaps_of_rules(firewall: FirewallFacts, zones: list[Zone]) -> Iterator[FirewallGap]:
+def _find_gaps_in_rules(firewall: FirewallFacts, zones: list[Zone]) -> Iterator[FirewallGap]:
     """Yield a gap for each ufw rule, and each rich rule in these firewalld zones, that admits any source address.
 
     The rules that mesosctl has added are left out, because `bootstrap` removes them once they are no longer needed.

@@ -6,18 +6,18 @@ In such a cluster, anyone who can connect to certain ports can run commands as r
 from __future__ import annotations
 
 from mesosctl.model import Cluster
-from mesosctl.support.text import either
-from mesosctl.tasks.components import open_ports
+from mesosctl.support.text import join_with_or
+from mesosctl.tasks.components import find_open_ports
 from mesosctl.tasks.mesos.service import RUN_COMMANDS
 
 
-def warning(cluster: Cluster, *, is_new: bool) -> str:
+def build_warning(cluster: Cluster, *, is_new: bool) -> str:
     """Return the warning with its remedy, or "" if nobody can run commands without a password.
 
     `is_new` says that nothing is installed yet. The remedy is then to edit the inventory, rather than to run `mesosctl
     secure`.
     """
-    ports = open_ports(cluster).get(RUN_COMMANDS)
+    ports = find_open_ports(cluster).get(RUN_COMMANDS)
     if not ports:
         return ""
 
@@ -28,5 +28,5 @@ def warning(cluster: Cluster, *, is_new: bool) -> str:
     else:
         fix = "for passwords and TLS, add `defaults: 2` and `secure: true` to the inventory before the first bootstrap"
 
-    any_port = either([f"{port.number} ({port.what})" for port in ports])
+    any_port = join_with_or([f"{port.number} ({port.what})" for port in ports])
     return f"anyone who can connect to port {any_port} will be able to {RUN_COMMANDS}, without a password\n  → {fix}"

@@ -21,7 +21,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     If firewalld does not respond, the first command fails. Other problems are only shown as notes.
     """
     firewall, commands = facts.firewall, list[Resource]()
-    messages = [f"{problem}; {fix}" for problem, fix in problems(cluster, host, facts)]
+    messages = [f"{problem}; {fix}" for problem, fix in find_firewall_problems(cluster, host, facts)]
     if firewall.firewalld_error and messages:
         commands.append(Command(name="firewalld answers", check="false", apply=f"echo {sh(messages[0])}; false"))
 
@@ -29,17 +29,17 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         # This command changes nothing when it is applied. It prints the problems, and it lets `mesosctl reset` remove
         # the rules that mesosctl has added.
         notes = "; ".join(f"echo {sh(f'note: {message}')}" for message in messages)
-        revert = edit.program("remove_rules", firewall.added) if firewall.added else ""
+        revert = edit.build_program("remove_rules", firewall.added) if firewall.added else ""
         commands.append(Command(name="firewall rules", check=notes or ":", apply=":", revert=revert))
 
-    if missing := rules.missing(cluster, host, facts):
-        name = f"{firewall.active}: open {rules.summary(missing)}"
-        check, apply = edit.program("has_rules", missing), edit.program("add_rules", missing)
+    if missing := rules.list_missing_rules(cluster, host, facts):
+        name = f"{firewall.active}: open {rules.summarize_rules(missing)}"
+        check, apply = edit.build_program("has_rules", missing), edit.build_program("add_rules", missing)
         commands.append(Command(name=name, check=check, apply=apply))
     return commands
 
 
-def problems(cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, str]]:
+def find_firewall_problems(cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, str]]:
     """Return a (problem, fix) pair for everything that keeps mesosctl from adding rules to the host's firewall."""
     firewall = facts.firewall
     if not rules.is_managed(cluster) or not firewall.active:
@@ -49,9 +49,13 @@ def problems(cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, str]
     if firewall.firewalld_error:
         fix = "see `systemctl status firewalld`, or set `firewall: unmanaged`"
         obstacles.append((f"firewall-cmd failed with {firewall.firewalld_error}", fix))
-    if names := rules.unresolved(cluster, host):
+    if names := rules.list_unresolved_callers(cluster, host):
         fix = "bootstrap those hosts too, or give each its `address` in the inventory"
         obstacles.append((f"the firewall cannot admit names that do not resolve: {', '.join(names)}", fix))
-    if firewall.denied and (denied := [rule for rule in rules.needed(cluster, host, facts) if rule in firewall.denied]):
-        obstacles.append((f"ufw has a rule that denies {rules.summary(denied)}", "delete it, then run bootstrap"))
+    if firewall.denied and (
+        denied := [rule for rule in rules.list_needed_rules(cluster, host, facts) if rule in firewall.denied]
+    ):
+        obstacles.append(
+            (f"ufw has a rule that denies {rules.summarize_rules(denied)}", "delete it, then run bootstrap")
+        )
     return obstacles

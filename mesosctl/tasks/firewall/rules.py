@@ -34,35 +34,39 @@ def is_public(cluster: Cluster, host: Host, port: Port) -> bool:
     That applies to ports for users, unless the service behind the port accepts changes without a password. Only the
     cluster's own hosts may reach such a service.
     """
-    services = (component for component in components.of(host) if component.service == port.program)
+    services = (component for component in components.list_components(host) if component.service == port.program)
     return port.for_users and not any(component.open_to_all(cluster, host) for component in services)
 
 
 @once_per_cluster
-def _hosts_with(cluster: Cluster, roles: frozenset[Role]) -> tuple[Host, ...]:
+def _list_hosts_with_roles(cluster: Cluster, roles: frozenset[Role]) -> tuple[Host, ...]:
     return tuple(host for host in cluster.hosts if host.roles & roles)
 
 
-def _callers(cluster: Cluster, host: Host, port: Port) -> list[Host]:
+def _list_callers(cluster: Cluster, host: Host, port: Port) -> list[Host]:
     """Return the other hosts that connect to this port of the host."""
-    return [other for other in _hosts_with(cluster, port.callers) if other.name != host.name]
+    return [other for other in _list_hosts_with_roles(cluster, port.callers) if other.name != host.name]
 
 
-def variables(cluster: Cluster) -> dict[str, str]:
+def build_fact_variables(cluster: Cluster) -> dict[str, str]:
     """Return the shell variables that `facts/firewall.sh` reads when it gathers a host's facts."""
     return {"firewall": "1" if is_managed(cluster) else ""}
 
 
-def unresolved(cluster: Cluster, host: Host) -> list[str]:
+def list_unresolved_callers(cluster: Cluster, host: Host) -> list[str]:
     """Return the names of the host's callers whose IP addresses are unknown.
 
     These cannot get a rule, because firewalls do not accept host names.
     """
-    roles = frozenset(role for port in ports.incoming(cluster, host) for role in port.callers)
-    return [other.ip for other in _hosts_with(cluster, roles) if other.name != host.name and not is_address(other.ip)]
+    roles = frozenset(role for port in ports.list_incoming_ports(cluster, host) for role in port.callers)
+    return [
+        other.ip
+        for other in _list_hosts_with_roles(cluster, roles)
+        if other.name != host.name and not is_address(other.ip)
+    ]
 
 
-def addresses(cluster: Cluster, caller: Host) -> list[str]:
+def list_source_addresses(cluster: Cluster, caller: Host) -> list[str]:
     """Return the IP addresses from which a caller may connect, in the notation in which firewalls list them.
 
     Loopback addresses and those in the inventory's `lost_hosts` are left out.
@@ -73,30 +77,32 @@ def addresses(cluster: Cluster, caller: Host) -> list[str]:
     return [str(address) for address in parsed if not address.is_loopback and address not in lost]
 
 
-def needed(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
+def list_needed_rules(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     """Return the rules that the host's active firewalls need, or [] if mesosctl does not manage firewalls."""
     firewall, rules = facts.firewall, list[FirewallRule]()
     if not is_managed(cluster) or not firewall.active:
         return []
 
-    own_zones = zones_of_host(host, facts)
-    for port in ports.incoming(cluster, host):
-        caller_addresses = [address for other in _callers(cluster, host, port) for address in addresses(cluster, other)]
+    own_zones = find_host_zones(host, facts)
+    for port in ports.list_incoming_ports(cluster, host):
+        caller_addresses = [
+            address for other in _list_callers(cluster, host, port) for address in list_source_addresses(cluster, other)
+        ]
         public = is_public(cluster, host, port)
         if firewall.ufw:
-            rules += _for_ufw(port, caller_addresses, firewall, public=public)
-        rules += _for_firewalld(port, caller_addresses, firewall, own_zones, public=public)
+            rules += _build_ufw_rules(port, caller_addresses, firewall, public=public)
+        rules += _build_firewalld_rules(port, caller_addresses, firewall, own_zones, public=public)
     return list(dict.fromkeys(rules))
 
 
-def _for_ufw(port: Port, callers: list[str], firewall: FirewallFacts, *, public: bool) -> list[FirewallRule]:
+def _build_ufw_rules(port: Port, callers: list[str], firewall: FirewallFacts, *, public: bool) -> list[FirewallRule]:
     """Return the ufw rules that open a port to everybody if it is public, or else to the callers' addresses."""
     everybody = [ANY_IPV4, ANY_IPV6] if firewall.ufw_ipv6 else [ANY_IPV4]
     sources = everybody if public else callers
     return [FirewallRule(UFW, "-", port.span, source) for source in sources]
 
 
-def _for_firewalld(
+def _build_firewalld_rules(
     port: Port, callers: list[str], firewall: FirewallFacts, own_zones: list[Zone], *, public: bool
 ) -> list[FirewallRule]:
     """Return the runtime and permanent firewalld rules that open a port.
@@ -108,7 +114,11 @@ def _for_firewalld(
     open_zones = own_zones if public else []
     openings = [(zone, source) for zone in open_zones for source in (ANY_IPV4, ANY_IPV6)]
     for source in callers:
-        openings += [(zone, source) for zone in _zones_of(source, firewall.zones, own_zones) if zone not in open_zones]
+        openings += [
+            (zone, source)
+            for zone in _find_zones_for_source(source, firewall.zones, own_zones)
+            if zone not in open_zones
+        ]
 
     rules: list[FirewallRule] = []
     for zone, source in openings:
@@ -117,36 +127,36 @@ def _for_firewalld(
     return rules
 
 
-def missing(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
-    return [rule for rule in needed(cluster, host, facts) if rule not in facts.firewall.present]
+def list_missing_rules(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
+    return [rule for rule in list_needed_rules(cluster, host, facts) if rule not in facts.firewall.present]
 
 
-def missing_for(caller: Host, cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
+def list_missing_rules_for(caller: Host, cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     """Return the rules that `host` lacks and that `caller` needs in order to connect to it right now.
 
     firewalld's permanent rules are ignored, because they take effect only at its next reload.
     """
-    sources = {ANY_IPV4, ANY_IPV6, *addresses(cluster, caller)}
-    spans = {port.span for port in ports.incoming(cluster, host) if port.callers & caller.roles}
-    rules = (rule for rule in missing(cluster, host, facts) if rule.store != PERMANENT)
+    sources = {ANY_IPV4, ANY_IPV6, *list_source_addresses(cluster, caller)}
+    spans = {port.span for port in ports.list_incoming_ports(cluster, host) if port.callers & caller.roles}
+    rules = (rule for rule in list_missing_rules(cluster, host, facts) if rule.store != PERMANENT)
     return [rule for rule in rules if rule.source in sources and rule.ports in spans]
 
 
-def obsolete(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
+def list_obsolete_rules(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     """Return the rules that mesosctl has added to an active firewall, and that are no longer needed.
 
     Returns [] while the name of any caller does not resolve, because any of the rules might be for that caller.
     """
     firewall = facts.firewall
-    if not is_managed(cluster) or not firewall.added or unresolved(cluster, host):
+    if not is_managed(cluster) or not firewall.added or list_unresolved_callers(cluster, host):
         return []
 
-    needed_rules = set(needed(cluster, host, facts))
+    needed_rules = set(list_needed_rules(cluster, host, facts))
     active_rules = (rule for rule in firewall.added if (firewall.ufw if rule.store == UFW else firewall.zones))
     return [rule for rule in active_rules if rule not in needed_rules]
 
 
-def zones_of_host(host: Host, facts: Facts) -> list[Zone]:
+def find_host_zones(host: Host, facts: Facts) -> list[Zone]:
     """Return the firewalld zones of the network interfaces on which the cluster reaches this host."""
     firewall = facts.firewall
     # Use the interface that has the host's address. If that is unknown or the loopback interface, any interface except
@@ -157,7 +167,7 @@ def zones_of_host(host: Host, facts: Facts) -> list[Zone]:
     return [zone for zone in firewall.zones if zone.name in zone_names]
 
 
-def _zones_of(address: str, zones: Iterable[Zone], own_zones: list[Zone]) -> Iterator[Zone]:
+def _find_zones_for_source(address: str, zones: Iterable[Zone], own_zones: list[Zone]) -> Iterator[Zone]:
     """Yield the firewalld zones that may handle a connection from an address.
 
     A zone whose sources include the address takes precedence over `own_zones`, the zones of the host's interfaces. If
@@ -184,7 +194,7 @@ def _contains(source: str, address: str) -> bool | None:
         return None
 
 
-def summary(rules: Iterable[FirewallRule]) -> str:
+def summarize_rules(rules: Iterable[FirewallRule]) -> str:
     """Return a line such as `5050, 8080 for everybody; 2181 for 10.0.0.2, 10.0.0.3`."""
     # The inner dicts serve as ordered sets.
     sources_by_span: dict[str, dict[str, None]] = {}

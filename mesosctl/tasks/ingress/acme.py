@@ -55,7 +55,7 @@ class AcmeCertificate:
         return self.until > time.time()
 
 
-def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequence[str]) -> dict[str, object]:
+def build_acme_settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequence[str]) -> dict[str, object]:
     """Return the section `acme` of the controller's settings on a host.
 
     `own_certificates` are the paths of the certificates that the operator has provided in the inventory.
@@ -65,7 +65,10 @@ def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequenc
 
     environment = {}
     if proxy.https:
-        environment = {"https_proxy": with_login(proxy, proxy.https), "no_proxy": no_proxy.for_environment(cluster)}
+        environment = {
+            "https_proxy": with_login(proxy, proxy.https),
+            "no_proxy": no_proxy.format_for_environment(cluster),
+        }
 
     return {
         "directory": acme.directory,
@@ -78,7 +81,7 @@ def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequenc
     }
 
 
-def failures(certificates: Sequence[AcmeCertificate]) -> Iterator[Problem]:
+def report_failed_orders(certificates: Sequence[AcmeCertificate]) -> Iterator[Problem]:
     """Yield a problem for each reason why orders have failed. Host names with the same reason share one.
 
     Failed renewals come first, sorted by expiry, and then names that never had a certificate. After `_SHOWN` reasons,
@@ -92,7 +95,7 @@ def failures(certificates: Sequence[AcmeCertificate]) -> Iterator[Problem]:
     for first, *others in list(by_reason.values())[:_SHOWN]:
         also = f" (and {plural(len(others), 'other name')})" if others else ""
         retry = f"{datetime.fromtimestamp(first.next_order, UTC):%Y-%m-%d %H:%M} UTC"
-        message = f"{_state(first)}{also}: {first.reason}; next attempt at {retry}"
+        message = f"{_describe_certificate(first)}{also}: {first.reason}; next attempt at {retry}"
         yield Problem(CAUSE, (), printable(message), _FIXES.get(first.failure, ""))
 
     if more := sum(len(names) for names in list(by_reason.values())[_SHOWN:]):
@@ -100,7 +103,7 @@ def failures(certificates: Sequence[AcmeCertificate]) -> Iterator[Problem]:
         yield Problem(CAUSE, (), message, "mesosctl status --output json lists them")
 
 
-def _state(certificate: AcmeCertificate) -> str:
+def _describe_certificate(certificate: AcmeCertificate) -> str:
     """Describe a certificate whose order has failed: it is missing, will expire, or has expired."""
     if not certificate.until:
         return f"no certificate for {certificate.name}"

@@ -22,7 +22,7 @@ from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.ingress import acme, service
 from mesosctl.tasks.ingress.acme import AcmeCertificate
 from mesosctl.tasks.sections.ingress import Ingress
-from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked
+from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, select_role_statuses
 
 PORT_IN_USE = "service-port-in-use"
 _SHOWN_PROBLEMS = 3
@@ -61,7 +61,7 @@ class IngressState:
 
 
 @frozen(kw_only=True)
-class Ingresses:
+class IngressHealth:
     """The health of the ingress on all its hosts. A mistake in an app's labels does not make it unhealthy."""
 
     missing: tuple[str, ...]
@@ -96,25 +96,25 @@ class Ingresses:
         more = len(self.problems) - _SHOWN_PROBLEMS
         if more > 0:
             details.append(f"{more} more in status --output json")
-        return Description.of(self.healthy, *details, missing=self.missing, trouble=self.trouble)
+        return Description.from_health(self.healthy, *details, missing=self.missing, trouble=self.trouble)
 
 
-def ask(cluster: Cluster, host: Host) -> str:
+def build_status_script(cluster: Cluster, host: Host) -> str:
     """Return shell code that prints the controller's status file, under a key that tells whether HAProxy responds.
 
     The file is useful even if HAProxy does not respond. The controller keeps running while another program has the HTTP
     port, and then reports which program that is.
     """
     report = f'"$(cat {service.STATUS_FILE} 2>/dev/null)"'
-    return f"if {service.answers(cluster)}; then tell ingress {report}; else tell ingress_closed {report}; fi\n"
+    return f"if {service.build_response_test(cluster)}; then tell ingress {report}; else tell ingress_closed {report}; fi\n"
 
 
-def read(answer: PrintedValues) -> IngressState:
+def parse_status(answer: PrintedValues) -> IngressState:
     """Return the state of a host's ingress, from the output of `build_status_script`."""
     try:
         report = json.loads(answer.first("ingress"))
     except ValueError:
-        return IngressState(serving=False, trouble=_why_closed(answer))
+        return IngressState(serving=False, trouble=_read_closed_reason(answer))
     return IngressState(
         serving=True,
         apps=report["apps"],
@@ -126,7 +126,7 @@ def read(answer: PrintedValues) -> IngressState:
     )
 
 
-def _why_closed(answer: PrintedValues) -> str:
+def _read_closed_reason(answer: PrintedValues) -> str:
     """Return the controller's explanation of why HAProxy does not respond, or "" if there is none."""
     try:
         return str(json.loads(answer.first("ingress_closed"))["trouble"])
@@ -134,7 +134,7 @@ def _why_closed(answer: PrintedValues) -> str:
         return ""
 
 
-def failures(state: IngressState) -> Iterator[Problem]:
+def find_host_problems(state: IngressState) -> Iterator[Problem]:
     """Yield the problems of an ingress host: service ports that other programs occupy, and failed ACME orders.
 
     An occupied port counts as a problem of the host, because nothing is wrong with the app's definition.
@@ -147,12 +147,12 @@ def failures(state: IngressState) -> Iterator[Problem]:
             "stop that program, and the ingress takes the port within a second; or give the app another port",
             title="another program has a service port",
         )
-    yield from acme.failures(state.acme)
+    yield from acme.report_failed_orders(state.acme)
 
 
-def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ingresses | None:
+def judge_ingress(cluster: Cluster, hosts: Sequence[HostStatus]) -> IngressHealth | None:
     """Return the health of the ingress in the cluster, or None if it has no hosts or not all of them were queried."""
-    statuses = asked(cluster, Role.INGRESS, hosts)
+    statuses = select_role_statuses(cluster, Role.INGRESS, hosts)
     if not statuses:
         return None
 
@@ -161,10 +161,12 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ingresses | None:
     serving = {name: state for name, state in states.items() if state.serving}
 
     certificates = [certificate for state in serving.values() for certificate in state.acme]
-    troubles = (f"{name}: {printable(trouble)}" for name, state in states.items() if (trouble := _trouble(state)))
-    return Ingresses(
+    troubles = (
+        f"{name}: {printable(trouble)}" for name, state in states.items() if (trouble := _describe_trouble(state))
+    )
+    return IngressHealth(
         missing=tuple(name for name in statuses if name not in serving),
-        addresses=tuple(address(cluster, cluster.host(name)) for name in serving),
+        addresses=tuple(build_url(cluster, cluster.host(name)) for name in serving),
         apps=max((state.apps for state in serving.values()), default=0),
         tasks=max((state.tasks for state in serving.values()), default=0),
         trouble=next(troubles, ""),
@@ -174,27 +176,27 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ingresses | None:
     )
 
 
-def _trouble(state: IngressState) -> str:
+def _describe_trouble(state: IngressState) -> str:
     """Return the trouble that a host reports, or else its first occupied port, or ""."""
     if state.trouble or not state.busy_ports:
         return state.trouble
     return state.busy_ports[0].description
 
 
-def address(cluster: Cluster, host: Host) -> str:
+def build_url(cluster: Cluster, host: Host) -> str:
     return f"http://{endpoint(host.address, cluster.settings(Ingress).http_port)}"
 
 
-def _rollback_loss(cluster: Cluster) -> str:
+def _describe_rollback_loss(cluster: Cluster) -> str:
     hosts = host_list([host.name for host in cluster.with_role(Role.INGRESS)], 60)
     return f"the previous version has no ingress: {hosts} will stop working as one; remove that role from the inventory"
 
 
-def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the ingress's folder and files for `reset` to remove, if mesosctl has ever set it up on the host."""
     if service.FOLDER not in facts.ownership.paths:
         return []
-    files = (service.UNIT, *service.written_files(facts))
+    files = (service.UNIT, *service.list_managed_files(facts))
     return [Directory(path=service.FOLDER), *(FileReverted(path=path) for path in files)]
 
 
@@ -210,18 +212,18 @@ COMPONENT = Component(
     entries=Entries(data=service.DATA_ENTRIES),
     memory_mb=lambda cluster: 128,
     log=lambda cluster: "/dev/null",  # the journal has everything
-    address=address,
-    rollback_loss=_rollback_loss,
-    leftovers=_leftovers,
+    address=build_url,
+    rollback_loss=_describe_rollback_loss,
+    leftovers=_list_leftovers,
     probe=Probe(
         title="Ingress",
         key="ingress",
         summary_key="ingress",
-        ask=ask,
-        read=read,
-        judge=judge,
-        is_at_fault=lambda state: not state.serving or bool(_trouble(state)),
-        problems=failures,
+        ask=build_status_script,
+        read=parse_status,
+        judge=judge_ingress,
+        is_at_fault=lambda state: not state.serving or bool(_describe_trouble(state)),
+        problems=find_host_problems,
     ),
-    refusals=service.refusals,
+    refusals=service.find_refusals,
 )

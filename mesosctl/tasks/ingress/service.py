@@ -22,7 +22,7 @@ from mesosctl.problems import Problem
 from mesosctl.resources.types import Directory, File, FileReverted, Resource, Service, ServiceRemoved
 from mesosctl.tasks import ports
 from mesosctl.tasks.common import endpoint, runtime_programs
-from mesosctl.tasks.common.local_http import get
+from mesosctl.tasks.common.local_http import make_request_command
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import bundled_release
@@ -60,16 +60,16 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         if SERVICE not in facts.enabled:
             return []
         removed = ServiceRemoved(name=SERVICE, manager=facts.init)
-        return [removed, *(FileReverted(path=path) for path in (UNIT, *written_files(facts)))]
+        return [removed, *(FileReverted(path=path) for path in (UNIT, *list_managed_files(facts)))]
 
-    chains, data_dir = certificates(cluster, host), cluster.settings(Ingress).data_dir
-    plain_files = {IDENTITY_FILE: _identity(cluster, host), POLICY_FILE: _policy(cluster)}
-    secret_files = {**chains, SETTINGS_FILE: _settings(cluster, host, list(chains))}
+    chains, data_dir = build_certificate_files(cluster, host), cluster.settings(Ingress).data_dir
+    plain_files = {IDENTITY_FILE: _render_identity(cluster, host), POLICY_FILE: _render_policy(cluster)}
+    secret_files = {**chains, SETTINGS_FILE: _render_settings(cluster, host, list(chains))}
 
     unit = IngressUnit(cluster.name, f"{bundled_release(cluster)}/{runtime_programs.INGRESS.path}", SETTINGS_FILE)
-    ready = f"[ -f {STATUS_FILE} ] && {answers(cluster)}"
+    ready = f"[ -f {STATUS_FILE} ] && {build_response_test(cluster)}"
     return [
-        *balancers.of_service(cluster, Role.INGRESS, facts),
+        *balancers.packages_for_role(cluster, Role.INGRESS, facts),
         Directory(path=FOLDER, mode="0700"),
         Directory(path=data_dir, mode="0700", service=SERVICE, key="ingress.data_dir", entries=DATA_ENTRIES),
         *(File(path=path, content=content, mode="0600", reread_by=(SERVICE,)) for path, content in plain_files.items()),
@@ -77,23 +77,23 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
             File(path=path, content=content, mode="0600", secret=True, reread_by=(SERVICE,))
             for path, content in secret_files.items()
         ),
-        *(FileReverted(path=path) for path in written_files(facts) if path not in (*plain_files, *secret_files)),
+        *(FileReverted(path=path) for path in list_managed_files(facts) if path not in (*plain_files, *secret_files)),
         File(path=UNIT, content=render(UNIT[1:], unit), notify=(SERVICE,)),
         Service(name=SERVICE, manager=facts.init, ready=ready, member=f"! {{ {ready}; }} || echo serving", start=False),
     ]
 
 
-def written_files(facts: Facts) -> list[str]:
+def list_managed_files(facts: Facts) -> list[str]:
     """Return the paths of the files that mesosctl has written into the ingress's configuration folder."""
     return sorted(path for path in facts.ownership.paths if path.startswith(f"{FOLDER}/"))
 
 
-def answers(cluster: Cluster) -> str:
+def build_response_test(cluster: Cluster) -> str:
     """Return a shell command that succeeds if the host's HAProxy responds to a request."""
-    return f"{get('127.0.0.1', str(cluster.settings(Ingress).http_port), '/')} | grep -q '^No app has this host name'"
+    return f"{make_request_command('127.0.0.1', str(cluster.settings(Ingress).http_port), '/')} | grep -q '^No app has this host name'"
 
 
-def certificates(cluster: Cluster, host: Host) -> dict[str, str]:
+def build_certificate_files(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the PEM files that the ingress serves, by path. Each has a certificate chain and its private key.
 
     The order matters, because a host name gets the first valid certificate that covers it. The inventory's certificates
@@ -106,18 +106,18 @@ def certificates(cluster: Cluster, host: Host) -> dict[str, str]:
     return chains
 
 
-def _settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
+def _render_settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
     """Return the text of the controller's settings.json. `chains` are the paths of the certificate files."""
     declared, marathon = cluster.settings(Ingress), cluster.marathon
     scheme = "https" if marathon.https_only else "http"
-    other_ports = (port for port in ports.incoming(cluster, host) if port.program != SERVICE)
+    other_ports = (port for port in ports.list_incoming_ports(cluster, host) if port.program != SERVICE)
 
     document = {
         "marathons": [
             f"{scheme}://{endpoint(server.address, marathon.client_port)}"
             for server in cluster.with_role(Role.MARATHON)
         ],
-        "login": _login(cluster, host),
+        "login": _choose_marathon_login(cluster, host),
         "authorities": (cluster.mesos.tls and cluster.mesos.tls.ca) or "",
         "work_dir": declared.data_dir,
         "run_dir": RUN_DIR,
@@ -132,11 +132,11 @@ def _settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
     }
 
     if declared.acme:
-        document["acme"] = acme.settings(cluster, host, declared.acme, chains[: len(declared.certificates)])
+        document["acme"] = acme.build_acme_settings(cluster, host, declared.acme, chains[: len(declared.certificates)])
     return json.dumps(document, indent=2) + "\n"
 
 
-def _identity(cluster: Cluster, host: Host) -> str:
+def _render_identity(cluster: Cluster, host: Host) -> str:
     """Return the text of identity.json: what the host tells Marathon about itself and the other ingress hosts."""
     hosts = [peer.name for peer in cluster.with_role(Role.INGRESS)]
     document = {"name": host.name, "address": host.address, "hosts": hosts}
@@ -145,7 +145,7 @@ def _identity(cluster: Cluster, host: Host) -> str:
     return json.dumps(document, indent=2) + "\n"
 
 
-def _policy(cluster: Cluster) -> str:
+def _render_policy(cluster: Cluster) -> str:
     """Return the text of policy.json. These settings have their own file because release 0.3 rejects them in
     settings.json.
     """
@@ -160,7 +160,7 @@ def _policy(cluster: Cluster) -> str:
     return json.dumps(document, indent=2) + "\n"
 
 
-def _login(cluster: Cluster, host: Host) -> str:
+def _choose_marathon_login(cluster: Cluster, host: Host) -> str:
     """Return the `user:password` with which the controller logs in to Marathon, or "" if it needs none.
 
     In a secured cluster, each ingress host has an account with limited rights. Elsewhere, it uses Marathon's
@@ -168,7 +168,7 @@ def _login(cluster: Cluster, host: Host) -> str:
     """
     if cluster.vault and logins.flags(cluster, Role.MARATHON):
         name = ingress_principal(host.name)
-        return f"{name}:{cluster.vault.derived_passwords(name)[0]}"
+        return f"{name}:{cluster.vault.derive_passwords(name)[0]}"
     return cluster.marathon.flags.get("http_credentials", "")
 
 
@@ -179,7 +179,7 @@ def can_run_haproxy(facts: Facts) -> bool:
     return facts.init == "systemd" and not (release and int(release[0]) < oldest)
 
 
-def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Yield a problem if the host's OS is too old for the ingress, or if it runs a Marathon that is not mesosctl's."""
     if host.has(Role.INGRESS) and not can_run_haproxy(facts):
         yield Problem(

@@ -22,15 +22,24 @@ from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 from mesosctl.tasks.common import runtime_programs, set_aside
-from mesosctl.tasks.common.local_http import packed
+from mesosctl.tasks.common.local_http import pack_output
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.marathon import configuration, diagnoses, service
-from mesosctl.tasks.marathon.flags import marathon_flags
+from mesosctl.tasks.marathon.flags import build_marathon_flags
 from mesosctl.tasks.mesos import package
 from mesosctl.tasks.mesos.directories import LOG_ENTRIES
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.service import RUN_COMMANDS
-from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, leaderless, members
+from mesosctl.tasks.status import (
+    Description,
+    HostStatus,
+    Probe,
+    RoleState,
+    classify_members,
+    describe_followers,
+    describe_leaderless,
+    select_role_statuses,
+)
 
 _APPS = ("service.mesosphere.marathon.app.count", "marathon.apps.active.gauge")
 _TASKS = ("service.mesosphere.marathon.task.running.count", "marathon.instances.running.gauge")
@@ -64,7 +73,7 @@ class MarathonState:
 
 
 @frozen(kw_only=True)
-class Marathons:
+class MarathonHealth:
     """The health of Marathon in the whole cluster."""
 
     leaders: tuple[str, ...]
@@ -91,9 +100,9 @@ class Marathons:
     def describe(self, unasked: frozenset[str]) -> Description:
         """Return Marathon's line in the summary of `status`. `unasked` are the hosts that did not respond."""
         if not self.leaders:
-            return leaderless(self.missing, unasked)
-        standbys = following(len(self.followers), len(self.followers) + len(self.missing), "standby")
-        return Description.of(
+            return describe_leaderless(self.missing, unasked)
+        standbys = describe_followers(len(self.followers), len(self.followers) + len(self.missing), "standby")
+        return Description.from_health(
             self.healthy,
             f"{', '.join(self.leaders)} leads at {self.address}, {standbys}",
             f"{plural(self.apps, 'app')} with {plural(self.tasks, 'running task')}",
@@ -102,25 +111,25 @@ class Marathons:
         )
 
 
-def ask(cluster: Cluster, host: Host) -> str:
+def build_status_script(cluster: Cluster, host: Host) -> str:
     """Return shell code that prints whether the host's Marathon leads.
 
     On the leader, which alone knows the apps and tasks, it also prints their numbers, the diagnoses of apps in trouble,
     and the items that are set aside.
     """
     return f"""\
-_standing=$({service.standing(cluster, host)})
+_standing=$({service.build_role_query(cluster, host)})
 tell marathon "$_standing"
 if [ "$_standing" = leader ]; then
-	{service.metrics(cluster, host)} | sed "s|{{ *\\"value\\" *: *\\([0-9.e+-]*\\) *}}|\\1|g" |
+	{service.build_metrics_query(cluster, host)} | sed "s|{{ *\\"value\\" *: *\\([0-9.e+-]*\\) *}}|\\1|g" |
 		metrics '[.a-z]*marathon[.][.a-z]*' | grep -F {" ".join(f"-e {name}" for name in (*_APPS, *_TASKS))}
-	tell diagnoses "$({packed(service.troubled(cluster, host))})"
-	tell marathon_set_aside "$({packed(service.set_aside_items(cluster, host))})"
+	tell diagnoses "$({pack_output(service.build_diagnoses_query(cluster, host))})"
+	tell marathon_set_aside "$({pack_output(service.build_set_aside_query(cluster, host))})"
 fi
 """
 
 
-def read(answer: PrintedValues) -> MarathonState:
+def parse_status(answer: PrintedValues) -> MarathonState:
     """Return the state of a host's Marathon, from the output of `build_status_script`."""
     metrics = answer.metrics()
     apps, tasks = (int(max(metrics.get(name, 0) for name in names)) for names in (_APPS, _TASKS))
@@ -128,14 +137,16 @@ def read(answer: PrintedValues) -> MarathonState:
         standing=answer.first("marathon"),
         apps=apps,
         tasks=tasks,
-        troubled=diagnoses.read(answer.first("diagnoses")),
-        set_aside=tuple(set_aside.problems(set_aside.read(answer.first("marathon_set_aside")), _repair)),
+        troubled=diagnoses.read_diagnoses(answer.first("diagnoses")),
+        set_aside=tuple(
+            set_aside.make_problems(set_aside.parse_items(answer.first("marathon_set_aside")), _suggest_repair)
+        ),
         held_apps=diagnoses.read_held_apps(answer.first("diagnoses")),
         blocked_jobs=diagnoses.read_blocked_jobs(answer.first("diagnoses")),
     )
 
 
-def _repair(item: SetAside) -> str:
+def _suggest_repair(item: SetAside) -> str:
     """Return the advice for a stored item that Marathon cannot act on."""
     if item.kind == "record":
         return f"restore a backup, or delete it as an admin: DELETE /v2/set-aside?record={quote(item.id)} on Marathon"
@@ -144,48 +155,50 @@ def _repair(item: SetAside) -> str:
     return f"apply a corrected definition, or delete it: mesosctl app destroy {item.id} --force"
 
 
-def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Marathons | None:
+def judge_marathons(cluster: Cluster, hosts: Sequence[HostStatus]) -> MarathonHealth | None:
     """Return Marathon's health in the cluster, or None if it has no hosts or not all of them were queried."""
-    statuses = asked(cluster, Role.MARATHON, hosts)
+    statuses = select_role_statuses(cluster, Role.MARATHON, hosts)
     if not statuses:
         return None
 
-    election = members(Role.MARATHON, statuses)
+    election = classify_members(Role.MARATHON, statuses)
     leading = statuses[election.leaders[0]].standings[Role.MARATHON] if election.leaders else None
     leader = leading if isinstance(leading, MarathonState) else MarathonState(standing="")
-    frameworks = _frameworks(hosts)
+    frameworks = _find_subscribed_frameworks(hosts)
 
-    return Marathons(
+    return MarathonHealth(
         leaders=election.leaders,
         followers=election.followers,
         missing=election.missing,
-        address=service.address(cluster, cluster.host(election.leaders[0])) if election.leaders else "",
+        address=service.build_url(cluster, cluster.host(election.leaders[0])) if election.leaders else "",
         apps=leader.apps,
         tasks=leader.tasks,
-        subscribed=None if frameworks is None or not election.leaders else service.framework(cluster) in frameworks,
+        subscribed=None
+        if frameworks is None or not election.leaders
+        else service.get_framework_name(cluster) in frameworks,
         troubled=leader.troubled,
         held_apps=leader.held_apps,
         blocked_jobs=leader.blocked_jobs,
     )
 
 
-def _document_workloads(state: MarathonState | Marathons) -> dict[str, object]:
+def _document_workloads(state: MarathonState | MarathonHealth) -> dict[str, object]:
     """Return the fields about apps and jobs in the JSON document of `status`."""
     return {
-        "troubled": diagnoses.documents(state.troubled),
+        "troubled": diagnoses.format_for_json(state.troubled),
         "held_apps": [app.id for app in state.held_apps or ()],
         "blocked_jobs": [{"id": job.id, "run": job.run_id, "host": job.host} for job in state.blocked_jobs],
     }
 
 
-def _frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] | None:
+def _find_subscribed_frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] | None:
     """Return the names of the frameworks that are subscribed to the leading master, or None if that is unknown."""
     states = [host.standings.get(Role.MASTER) for host in hosts]
     lists_of_leaders = [state.subscribed for state in states if isinstance(state, MasterState) and state.state.leads]
     return lists_of_leaders[0] if len(lists_of_leaders) == 1 else None
 
 
-def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the files and links that `reset` must remove, for every home directory that Marathon has had on the
     host.
     """
@@ -197,12 +210,12 @@ def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return leftovers
 
 
-def _open_to_all(cluster: Cluster, host: Host) -> str:
+def _describe_open_access(cluster: Cluster, host: Host) -> str:
     """Return what anyone can do through this Marathon without a password, or "" if it requires one.
 
     Apps can run as any user, so an open Marathon lets anyone run commands as root.
     """
-    return "" if "http_credentials" in marathon_flags(cluster, host) else RUN_COMMANDS
+    return "" if "http_credentials" in build_marathon_flags(cluster, host) else RUN_COMMANDS
 
 
 COMPONENT = Component(
@@ -217,18 +230,18 @@ COMPONENT = Component(
     entries=Entries(logs=LOG_ENTRIES),
     memory_mb=lambda cluster: 768,
     log=configuration.log_file,
-    address=service.address,
-    open_to_all=_open_to_all,
-    leftovers=_leftovers,
+    address=service.build_url,
+    open_to_all=_describe_open_access,
+    leftovers=_list_leftovers,
     probe=Probe(
         title="Marathon",
         key="marathon",
         summary_key="marathon",
-        ask=ask,
-        read=read,
-        judge=judge,
+        ask=build_status_script,
+        read=parse_status,
+        judge=judge_marathons,
         problems=lambda state: state.set_aside,
-        document=lambda state: set_aside.document(state) | _document_workloads(state),
+        document=lambda state: set_aside.make_document(state) | _document_workloads(state),
         summary_document=lambda health: asdict(health) | _document_workloads(health),
     ),
 )

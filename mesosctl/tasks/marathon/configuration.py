@@ -22,7 +22,7 @@ from mesosctl.resources.types import File, FileReverted, Resource, ServiceRemove
 from mesosctl.settings.references import MARATHON_SECRETS
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.marathon import secret_keys
-from mesosctl.tasks.marathon.flags import start_flags
+from mesosctl.tasks.marathon.flags import build_start_flags
 from mesosctl.tasks.mesos import security as mesos_security
 from mesosctl.tasks.mesos.flags import split_at
 from mesosctl.tasks.mesos.python import runs_bundled
@@ -43,18 +43,18 @@ INIT_SCRIPT = f"/etc/init.d/{NAME}"
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the files that configure Marathon on a host, or their removal if the host does not have the role."""
     if not host.has(Role.MARATHON):
-        return _retired_marathon(cluster, host, facts)
+        return _build_removal_resources(cluster, host, facts)
 
-    arguments, secret_variables = _separate_secrets(cluster, start_flags(cluster, host, facts))
-    variables = _tls_variables(cluster, host, facts) | secret_variables
+    arguments, secret_variables = _separate_secrets(cluster, build_start_flags(cluster, host, facts))
+    variables = _build_tls_variables(cluster, host, facts) | secret_variables
     is_bundled = runs_bundled(cluster, host, facts)
 
     return [
-        _start_script(cluster, arguments, has_variables=bool(variables), is_bundled=is_bundled),
-        _credentials(cluster, variables),
+        _build_start_script(cluster, arguments, has_variables=bool(variables), is_bundled=is_bundled),
+        _build_credentials_file(cluster, variables),
         *secret_keys.resources(cluster, host, facts),
-        _keystore(cluster, host),
-        _service_file(cluster, facts),
+        _build_keystore(cluster, host),
+        _build_service_file(cluster, facts),
     ]
 
 
@@ -69,16 +69,18 @@ def _separate_secrets(cluster: Cluster, flags: Mapping[str, str]) -> tuple[dict[
     return arguments, variables
 
 
-def _tls_variables(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
+def _build_tls_variables(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
     """Return the environment variables with Marathon's TLS settings for the masters and for ZooKeeper."""
-    variables = mesos_security.variables(cluster, configuration_directory(cluster))
+    variables = mesos_security.tls_variables(cluster, configuration_directory(cluster))
     # The bundled Marathon gets these even if the cluster's Mesos is Apache's.
     if runs_bundled(cluster, host, facts):
-        variables |= zookeeper_tls.client_variables(cluster)
+        variables |= zookeeper_tls.build_client_variables(cluster)
     return variables
 
 
-def _start_script(cluster: Cluster, arguments: Mapping[str, str], *, has_variables: bool, is_bundled: bool) -> File:
+def _build_start_script(
+    cluster: Cluster, arguments: Mapping[str, str], *, has_variables: bool, is_bundled: bool
+) -> File:
     """Return `bin/start-marathon`. `has_variables` says whether it must load the file of credentials."""
     # The template has fixed places for the flags that the install guide uses. The other flags must keep their order
     # around those, because any change to the script restarts Marathon.
@@ -98,7 +100,7 @@ def _start_script(cluster: Cluster, arguments: Mapping[str, str], *, has_variabl
     return File(path=_start_script_path(cluster), content=content, mode="0755", notify=(NAME,))
 
 
-def _credentials(cluster: Cluster, variables: Mapping[str, str]) -> Resource:
+def _build_credentials_file(cluster: Cluster, variables: Mapping[str, str]) -> Resource:
     """Return the file with Marathon's secret environment variables, or its removal if there are none."""
     path = credentials_file(cluster)
     if not variables:
@@ -108,7 +110,7 @@ def _credentials(cluster: Cluster, variables: Mapping[str, str]) -> Resource:
     return File(path=path, content=content, mode="0600", notify=(NAME,), secret=True)
 
 
-def _keystore(cluster: Cluster, host: Host) -> Resource:
+def _build_keystore(cluster: Cluster, host: Host) -> Resource:
     """Return the resource that installs the keystore with Marathon's certificate, or removes it if none is needed.
 
     Only a secured cluster has one. A keystore is binary and a `File` holds text, so a command writes it.
@@ -135,7 +137,7 @@ def _keystore(cluster: Cluster, host: Host) -> Resource:
     )
 
 
-def _service_file(cluster: Cluster, facts: Facts) -> File:
+def _build_service_file(cluster: Cluster, facts: Facts) -> File:
     """Return Marathon's systemd unit, or its init script on a host without systemd."""
     start, nofile = _start_script_path(cluster), cluster.limits.nofile
 
@@ -148,7 +150,7 @@ def _service_file(cluster: Cluster, facts: Facts) -> File:
     return File(path=INIT_SCRIPT, content=content, mode="0755", notify=(NAME,))
 
 
-def _retired_marathon(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _build_removal_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that remove Marathon from a host that no longer has the role."""
     service_file = UNIT if facts.init == "systemd" else INIT_SCRIPT
     paths = (service_file, _start_script_path(cluster), credentials_file(cluster), cluster.marathon.keystore)

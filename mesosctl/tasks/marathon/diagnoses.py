@@ -15,13 +15,13 @@ import msgspec
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, InstanceCounts
 from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
 from mesosctl.support.text import without_unprintable
-from mesosctl.tasks.common.local_http import unpacked
+from mesosctl.tasks.common.local_http import unpack_json_object
 
 
-def read(packed_response: str) -> tuple[Diagnosis, ...]:
+def read_diagnoses(packed_response: str) -> tuple[Diagnosis, ...]:
     """Return the diagnoses in a packed response."""
-    entries = unpacked(packed_response).get("diagnoses") or ()
-    return tuple(_decoded(entry) for entry in entries if isinstance(entry, dict) and entry.get("status"))
+    entries = unpack_json_object(packed_response).get("diagnoses") or ()
+    return tuple(_decode_diagnosis(entry) for entry in entries if isinstance(entry, dict) and entry.get("status"))
 
 
 def read_held_apps(packed_response: str) -> tuple[HeldApp, ...] | None:
@@ -30,7 +30,7 @@ def read_held_apps(packed_response: str) -> tuple[HeldApp, ...] | None:
     Returns None for releases before 0.7, which do not list them.
     """
     try:
-        return msgspec.convert(unpacked(packed_response).get("heldApps"), tuple[HeldApp, ...])
+        return msgspec.convert(unpack_json_object(packed_response).get("heldApps"), tuple[HeldApp, ...])
     except msgspec.ValidationError:
         return None
 
@@ -38,12 +38,12 @@ def read_held_apps(packed_response: str) -> tuple[HeldApp, ...] | None:
 def read_blocked_jobs(packed_response: str) -> tuple[BlockedJob, ...]:
     """Return the jobs that miss their runs because of an unreachable agent, from a packed response."""
     try:
-        return msgspec.convert(unpacked(packed_response).get("blockedJobs", ()), tuple[BlockedJob, ...])
+        return msgspec.convert(unpack_json_object(packed_response).get("blockedJobs", ()), tuple[BlockedJob, ...])
     except msgspec.ValidationError:
         return ()
 
 
-def documents(diagnoses: Iterable[Diagnosis]) -> list[dict[str, Any]]:
+def format_for_json(diagnoses: Iterable[Diagnosis]) -> list[dict[str, Any]]:
     """Return the diagnoses in the form that they have in the JSON output of `status` and `doctor`."""
     return [
         {
@@ -60,7 +60,7 @@ def documents(diagnoses: Iterable[Diagnosis]) -> list[dict[str, Any]]:
     ]
 
 
-def _decoded(entry: dict[str, Any]) -> Diagnosis:
+def _decode_diagnosis(entry: dict[str, Any]) -> Diagnosis:
     """Convert one entry of the response to a `Diagnosis` that is safe to print."""
     try:
         diagnosis = msgspec.convert(entry, Diagnosis)

@@ -13,18 +13,18 @@ from mesosctl.model.distribution import MesosKind
 from mesosctl.tasks.common import configuration_directory, zookeeper_url
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import logins, patience, task_user
-from mesosctl.tasks.mesos.configuration import marathon_logins
-from mesosctl.tasks.mesos.flags import browser_flags, first_master, limit_flags, login_flags
+from mesosctl.tasks.mesos.configuration import list_extra_marathon_logins
+from mesosctl.tasks.mesos.flags import browser_flags, first_master_endpoint, limit_flags, login_flags
 from mesosctl.tasks.mesos.python import has_own_marathon, runs_bundled
 
 
-def start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
+def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
     """Return all flags of the host's Marathon, including those that depend on which Marathon it runs."""
     is_bundled = runs_bundled(cluster, host, facts)
     flags = task_user.marathon_flags(cluster, bundled=is_bundled)
     flags |= patience.marathon_flags(bundled=is_bundled)
     flags |= limit_flags(cluster.marathon.limits)
-    flags |= marathon_flags(cluster, host)
+    flags |= build_marathon_flags(cluster, host)
 
     # A Marathon that the operator has installed would not start with a flag or a feature that it does not know. So drop
     # these two flags, unless the inventory sets them explicitly.
@@ -39,10 +39,10 @@ def start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
     return flags
 
 
-def marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
+def build_marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the flags that follow from the inventory alone. Those in its `marathon.flags` override the others."""
     flags = {
-        "master": zookeeper_url(cluster, cluster.mesos.zk_path) or first_master(cluster),
+        "master": zookeeper_url(cluster, cluster.mesos.zk_path) or first_master_endpoint(cluster),
         # Without ZooKeeper, this is empty, and Marathon keeps its state elsewhere.
         "zk": zookeeper_url(cluster, cluster.marathon.zk_path),
         "hostname": host.address,
@@ -50,9 +50,9 @@ def marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         **browser_flags(cluster),
         **login_flags(cluster),
         **logins.flags(cluster, Role.MARATHON),
-        **secret_keys.flags(cluster),
+        **secret_keys.build_flags(cluster),
     }
-    if marathon_logins(cluster):
+    if list_extra_marathon_logins(cluster):
         flags["http_logins"] = f"{configuration_directory(cluster)}/http-logins"
 
     switches = {}

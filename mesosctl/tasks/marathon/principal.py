@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command
-from mesosctl.tasks.marathon.flags import marathon_flags
-from mesosctl.tasks.marathon.service import framework
+from mesosctl.tasks.marathon.flags import build_marathon_flags
+from mesosctl.tasks.marathon.service import get_framework_name
 from mesosctl.tasks.mesos import service as mesos_service
 from mesosctl.templates.filters import sh
 
@@ -28,23 +28,23 @@ _FRAMEWORKS = (
 """A shell filter that turns a master's response to `/frameworks` into one line per framework, without its tasks."""
 
 
-def declared(cluster: Cluster) -> str:
+def get_declared_principal(cluster: Cluster) -> str:
     """Return the principal that the inventory gives to Marathon, or "" if it gives none."""
     hosts = cluster.with_role(Role.MARATHON)
-    return marathon_flags(cluster, hosts[0]).get(FLAG, "") if hosts else ""
+    return build_marathon_flags(cluster, hosts[0]).get(FLAG, "") if hosts else ""
 
 
-def former(cluster: Cluster, facts: Mapping[str, Facts]) -> str | None:
+def find_former_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> str | None:
     """Return a principal that a Marathon has run with and that differs from the declared one, or None.
 
     The result is "" if that Marathon ran without a principal.
     """
     marathons = (facts[host.name].mesos.marathon for host in cluster.with_role(Role.MARATHON) if host.name in facts)
     principals = {marathon.flags.get(FLAG, "") for marathon in marathons if marathon and marathon.started}
-    return min(principals - {declared(cluster)}, default=None)
+    return min(principals - {get_declared_principal(cluster)}, default=None)
 
 
-def forgotten(cluster: Cluster, host: Host, facts: Facts) -> Command:
+def build_forget_command(cluster: Cluster, host: Host, facts: Facts) -> Command:
     """Return the command that restarts the host's master if it knows Marathon only under an old principal.
 
     Only the leading master knows frameworks, and it forgets them when it restarts. One framework with Marathon's name
@@ -53,19 +53,19 @@ def forgotten(cluster: Cluster, host: Host, facts: Facts) -> Command:
     """
     return Command(
         name=f"removal of Marathon's old principal from {mesos_service.MASTER}",
-        check=f"""_known=$({_marathons(cluster, host)})
-[ -z "$_known" ] || printf '%s\\n' "$_known" | {_by_principal(cluster)} >/dev/null""",
+        check=f"""_known=$({_build_framework_query(cluster, host)})
+[ -z "$_known" ] || printf '%s\\n' "$_known" | {_build_principal_filter(cluster)} >/dev/null""",
         apply=f"control {facts.init} restart {mesos_service.MASTER}",
     )
 
 
-def registered(cluster: Cluster, host: Host) -> Command:
+def build_registration_wait(cluster: Cluster, host: Host) -> Command:
     """Return the command that waits until Marathon is registered with the host's master, under the declared principal.
 
     It succeeds at once on a master that is not the leader.
     """
-    follows = f'[ "$({mesos_service.standing(cluster, host)})" = follower ]'
-    check = f"""{follows} || {_marathons(cluster, host)} | {_by_principal(cluster)} | grep -q '"connected":true'"""
+    follows = f'[ "$({mesos_service.build_leadership_query(cluster, host)})" = follower ]'
+    check = f"""{follows} || {_build_framework_query(cluster, host)} | {_build_principal_filter(cluster)} | grep -q '"connected":true'"""
     return Command(
         name="Marathon is registered",
         check=check,
@@ -73,17 +73,17 @@ def registered(cluster: Cluster, host: Host) -> Command:
     )
 
 
-def _marathons(cluster: Cluster, host: Host) -> str:
+def _build_framework_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints a line for each framework with Marathon's name that the host's master
     knows.
     """
-    name = f'"name":{json.dumps(framework(cluster))}'
-    return f"{mesos_service.frameworks(cluster, host)} | {_FRAMEWORKS} | grep -F {sh(name)}"
+    name = f'"name":{json.dumps(get_framework_name(cluster))}'
+    return f"{mesos_service.build_frameworks_query(cluster, host)} | {_FRAMEWORKS} | grep -F {sh(name)}"
 
 
-def _by_principal(cluster: Cluster) -> str:
+def _build_principal_filter(cluster: Cluster) -> str:
     """Return a shell filter that keeps the lines of frameworks with the declared principal."""
-    if principal := declared(cluster):
+    if principal := get_declared_principal(cluster):
         json_field = f'"principal":{json.dumps(principal)}'
         return f"grep -F {sh(json_field)}"
     return """grep -v '"principal":"'"""

@@ -17,7 +17,7 @@ def are_used(cluster: Cluster) -> bool:
     return cluster.marathon.secrets
 
 
-def flags(cluster: Cluster) -> dict[str, str]:
+def build_flags(cluster: Cluster) -> dict[str, str]:
     return {"secret_keys": _path(cluster)} if are_used(cluster) else {}
 
 

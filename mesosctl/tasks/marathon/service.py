@@ -13,17 +13,17 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource, Service
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.common.local_http import basic, get
+from mesosctl.tasks.common.local_http import make_basic_auth_command, make_request_command
 from mesosctl.tasks.marathon.configuration import NAME, credentials_file, log_file
-from mesosctl.tasks.marathon.flags import marathon_flags
-from mesosctl.tasks.mesos.releases import outdated
+from mesosctl.tasks.marathon.flags import build_marathon_flags
+from mesosctl.tasks.mesos.releases import remove_outdated_releases
 from mesosctl.templates.filters import sh
 
 TITLE = "Marathon's service"
 
 READY_TIMEOUT = 300
 """How many seconds a started Marathon may take until it knows a leader."""
-_CREDENTIAL = basic('"$MARATHON_HTTP_CREDENTIALS"')
+_CREDENTIAL = make_basic_auth_command('"$MARATHON_HTTP_CREDENTIALS"')
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -31,7 +31,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.MARATHON):
         return []
 
-    role_query = standing(cluster, host)
+    role_query = build_role_query(cluster, host)
     service = Service(
         name=NAME,
         manager=facts.init,
@@ -42,58 +42,58 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         member=role_query,
         log=log_file(cluster),
     )
-    return [service, outdated()]
+    return [service, remove_outdated_releases()]
 
 
-def standing(cluster: Cluster, host: Host) -> str:
+def build_role_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints whether the host's Marathon is the `leader` or a `follower`.
 
     It prints nothing if that Marathon knows no leader. Followers forward the request to the leader, so the command
     compares the leader's address in the response with the host's own.
     """
-    own_address = re.escape(_advertised(cluster, host))
+    own_address = re.escape(_get_advertised_endpoint(cluster, host))
     say_leader = rf's|.*"leader" *: *"{own_address}".*|leader|p;t'
     say_follower = 's|.*"leader" *: *"[^"].*|follower|p'
-    return f"{get_path(cluster, host, '/v2/leader')} | sed -n -e {sh(say_leader)} -e {sh(say_follower)}"
+    return f"{build_get_command(cluster, host, '/v2/leader')} | sed -n -e {sh(say_leader)} -e {sh(say_follower)}"
 
 
-def metrics(cluster: Cluster, host: Host) -> str:
+def build_metrics_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the metrics of the host's Marathon."""
-    return get_path(cluster, host, "/metrics")
+    return build_get_command(cluster, host, "/metrics")
 
 
-def troubled(cluster: Cluster, host: Host) -> str:
+def build_diagnoses_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the diagnoses of the apps and pods that are in trouble."""
     # Releases before 0.4 ignore `troubled`, and need the statuses listed.
     before_0_4 = "status=failing&status=waiting&status=unhealthy"
-    return get_path(cluster, host, f"/v2/diagnoses?troubled=true&{before_0_4}")
+    return build_get_command(cluster, host, f"/v2/diagnoses?troubled=true&{before_0_4}")
 
 
-def set_aside_items(cluster: Cluster, host: Host) -> str:
+def build_set_aside_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the stored items that Marathon has set aside because it cannot act on them."""
-    return get_path(cluster, host, "/v2/set-aside")
+    return build_get_command(cluster, host, "/v2/set-aside")
 
 
-def address(cluster: Cluster, host: Host) -> str:
+def build_url(cluster: Cluster, host: Host) -> str:
     """Return the URL at which clients and browsers reach a host's Marathon."""
-    return f"{'https' if cluster.marathon.https_only else 'http'}://{_advertised(cluster, host)}"
+    return f"{'https' if cluster.marathon.https_only else 'http'}://{_get_advertised_endpoint(cluster, host)}"
 
 
-def framework(cluster: Cluster) -> str:
+def get_framework_name(cluster: Cluster) -> str:
     """Return the name under which Marathon registers with the Mesos masters."""
     return cluster.marathon.flags.get("framework_name", NAME)
 
 
-def _advertised(cluster: Cluster, host: Host) -> str:
+def _get_advertised_endpoint(cluster: Cluster, host: Host) -> str:
     """Return the `host:port` by which this Marathon identifies itself."""
-    return endpoint(marathon_flags(cluster, host)["hostname"], cluster.marathon.client_port)
+    return endpoint(build_marathon_flags(cluster, host)["hostname"], cluster.marathon.client_port)
 
 
-def get_path(cluster: Cluster, host: Host, path: str) -> str:
+def build_get_command(cluster: Cluster, host: Host, path: str) -> str:
     """Return a shell command that sends a GET request to the host's Marathon, and prints the response."""
     flags, tls = cluster.marathon.flags, cluster.marathon.https_only
     file = sh(credentials_file(cluster))
-    return get(
+    return make_request_command(
         flags.get("https_address" if tls else "http_address", host.address),
         str(cluster.marathon.client_port),
         path,

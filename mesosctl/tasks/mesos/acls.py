@@ -56,7 +56,7 @@ _DENIED = {"agent": _OF_ADMINISTRATORS | _OF_FRAMEWORKS, "framework": _OF_ADMINI
 
 
 @once_per_cluster
-def content(cluster: Cluster) -> str:
+def render_acls(cluster: Cluster) -> str:
     """Return the text of acls.json, or "" if the cluster needs no such file."""
     authentication = cluster.mesos.authentication
     if not authentication:
@@ -64,20 +64,20 @@ def content(cluster: Cluster) -> str:
 
     # mesosctl's own runtime enforces the kinds of accounts itself, and needs no generated ACLs.
     if logins.are_used(cluster):
-        return _with_metrics(authentication.acls) if authentication.acls else ""
+        return _add_metrics_rule(authentication.acls) if authentication.acls else ""
     if authentication.acls or not cluster.vault:
         return authentication.acls or ""
 
     rules_by_action: dict[str, list[dict[str, Any]]] = {}
     for principal in authentication.credentials:
-        for action, objects in _DENIED.get(logins.kind_of(cluster, principal), {}).items():
+        for action, objects in _DENIED.get(logins.choose_login_kind(cluster, principal), {}).items():
             rules_by_action.setdefault(action, []).append(
                 {"principals": {"values": [principal]}, objects: {"type": "NONE"}}
             )
     return json.dumps(rules_by_action, indent=2, sort_keys=True) + "\n" if rules_by_action else ""
 
 
-def _with_metrics(text: str) -> str:
+def _add_metrics_rule(text: str) -> str:
     """Return the inventory's ACLs with a rule added that lets mesosctl's metrics account read the metrics.
 
     mesosctl creates that account itself, so the operator's ACLs do not cover it.

@@ -18,7 +18,7 @@ from mesosctl.shared.marathon_model.answers.set_aside import RESOURCE, SetAside
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import SHOWN, printable
 from mesosctl.tasks.common import runtime_programs, set_aside
-from mesosctl.tasks.common.local_http import packed
+from mesosctl.tasks.common.local_http import pack_output
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.docker import containers
 from mesosctl.tasks.mesos import service
@@ -63,7 +63,7 @@ class AgentState:
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    return [service.agent(cluster, host, facts)] if host.has(Role.AGENT) else []
+    return [service.agent_service(cluster, host, facts)] if host.has(Role.AGENT) else []
 
 
 def _end_tasks(facts: Facts) -> list[Resource]:
@@ -82,20 +82,22 @@ def _end_tasks(facts: Facts) -> list[Resource]:
     ]
 
 
-def _folders_in_use(facts: Facts) -> Folders:
+def _find_folders_in_use(facts: Facts) -> Folders:
     return Folders(data=service.work_dir(facts.mesos.agent))
 
 
-def _ask(cluster: Cluster, host: Host) -> str:
+def _build_status_script(cluster: Cluster, host: Host) -> str:
     """Return shell code that prints the values for an `AgentState`, leaving out those that do not apply to the host."""
-    script = f"if {service.registered(cluster, host)}; then tell registered yes; fi\n"
+    script = f"if {service.build_registration_check(cluster, host)}; then tell registered yes; fi\n"
     if cluster.can(Capability.SET_ASIDE):
-        script += f'tell agent_set_aside "$({packed(service.agent_set_aside(cluster, host))})"\n'
+        script += f'tell agent_set_aside "$({pack_output(service.build_agent_set_aside_query(cluster, host))})"\n'
 
     if cluster.docker.source != "none" and "docker" in cluster.agent(host).containerizers:
         script += _ASK_DOCKER
-    if containers.fail_with_engine(cluster, host):
-        script += f'for _name in $({containers.strays(cluster, host)}); do tell stray_container "$_name"; done\n'
+    if containers.has_tasks_that_fail_on_restart(cluster, host):
+        script += (
+            f'for _name in $({containers.build_stray_listing(cluster, host)}); do tell stray_container "$_name"; done\n'
+        )
 
     for disk in cluster.agent(host).disks:
         if disk.type is DiskType.MOUNT:
@@ -103,22 +105,22 @@ def _ask(cluster: Cluster, host: Host) -> str:
     return script
 
 
-def _read(answer: PrintedValues) -> AgentState:
+def _parse_status(answer: PrintedValues) -> AgentState:
     return AgentState(
         registered=answer.first("registered") == "yes",
-        set_aside=set_aside.read(answer.first("agent_set_aside")),
+        set_aside=set_aside.parse_items(answer.first("agent_set_aside")),
         unmounted=tuple(answer.all("agent_unmounted")),
         docker_stopped=answer.first("docker_stopped") == "yes",
         stray_containers=tuple(answer.all("stray_container")),
     )
 
 
-def start_docker(hosts: Sequence[str]) -> str:
+def suggest_starting_docker(hosts: Sequence[str]) -> str:
     """Return the command that `status` and `doctor` recommend for agents whose Docker engine is not running."""
     return f"mesosctl exec --limit {','.join(hosts[:SHOWN])} -- systemctl start docker"
 
 
-def _problems(state: AgentState) -> Iterator[Problem]:
+def _find_problems(state: AgentState) -> Iterator[Problem]:
     """Yield a problem for each unmounted disk, for containers without a task, and for each item that is set aside."""
     for path in state.unmounted:
         message = f"no file system is mounted at the disk {path}, and the agent does not start without it"
@@ -135,14 +137,14 @@ def _problems(state: AgentState) -> Iterator[Problem]:
             yield Problem(TOO_SMALL, (), printable(f"{item.id}: {item.reason}"), fix, title="the agent has shrunk")
 
     fix = "remove the cause, and its next task tries again; or delete the volume with `mesosctl app destroy APP`"
-    yield from set_aside.problems((item for item in state.set_aside if item.kind != RESOURCE), lambda item: fix)
+    yield from set_aside.make_problems((item for item in state.set_aside if item.kind != RESOURCE), lambda item: fix)
 
 
-def _registered(state: AgentState) -> bool:
+def _is_registered(state: AgentState) -> bool:
     return state.registered
 
 
-def _open_to_all(cluster: Cluster, host: Host) -> str:
+def _describe_open_access(cluster: Cluster, host: Host) -> str:
     """Return what anyone can do through this agent without a password, or "" if its API requires one.
 
     That API can start containers, so an open agent lets anyone run commands as root.
@@ -161,11 +163,13 @@ COMPONENT = Component(
     removed_by=("mesos", "mesos_service"),
     folders=lambda cluster, host: Folders(data=(cluster.agent(host).work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),
-    folders_in_use=_folders_in_use,
+    folders_in_use=_find_folders_in_use,
     memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.AGENT),
     address=service.agent_address,
-    open_to_all=_open_to_all,
+    open_to_all=_describe_open_access,
     before_reset=_end_tasks,
-    probe=Probe(key="registered", ask=_ask, read=_read, problems=_problems, document=_registered),
+    probe=Probe(
+        key="registered", ask=_build_status_script, read=_parse_status, problems=_find_problems, document=_is_registered
+    ),
 )

@@ -23,7 +23,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Command, Resource
 from mesosctl.support.addresses import is_address, is_loopback
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import logins, offered
 from mesosctl.templates.filters import sh
@@ -49,7 +49,7 @@ class FlagDifference(NamedTuple):
     def is_grown_disk(self) -> bool:
         """Whether this is a disk whose size has increased."""
         is_disk = self.kind == "resource" and (self.name == "disk" or bool(offered.disk_path(self.name)))
-        return is_disk and _less(self.old, self.new)
+        return is_disk and _is_at_most(self.old, self.new)
 
 
 @dataclass
@@ -92,7 +92,7 @@ class Reconfiguration(NamedTuple):
     """If the agent is renewed because of a new name, the old name, with which it would keep its id."""
 
 
-def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> Reconfiguration:
+def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> Reconfiguration:
     """Decide what happens to a host's agent if it gets these flags."""
     current = facts.mesos.agent
 
@@ -100,12 +100,12 @@ def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[s
     if not current or not current.started or current.flags.get("work_dir") != flags["work_dir"]:
         return Reconfiguration(Fate.STAYS)
 
-    if original := copied_from(cluster, host, current):
+    if original := find_clone_source(cluster, host, current):
         return Reconfiguration(
             Fate.SEPARATED, f"it has the state of the agent on {original}, as a copy of that host would"
         )
 
-    if former_name := _refused_name(cluster, facts, flags):
+    if former_name := _find_binding_name(cluster, facts, flags):
         reason = f"it has a new name and a new address, so the masters would not take it for {former_name}"
         return Reconfiguration(Fate.RENEWED, reason, former_name=former_name)
 
@@ -118,12 +118,12 @@ def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[s
         return Reconfiguration(Fate.RENEWED, "it does not start with its settings")
 
     if takes_any_change:
-        reason = _lost_by_executors(host, current.flags, flags)
+        reason = _find_change_that_breaks_executors(host, current.flags, flags)
         return Reconfiguration(Fate.DRAINED if reason else Fate.STAYS, reason)
-    return _by_policy(current, flags)
+    return _apply_policy(current, flags)
 
 
-def _refused_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
+def _find_binding_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
     """Return the agent's registered name if the masters will refuse its id under the new name, or else "".
 
     The masters let an agent with its own credential change its name only if its address stays the same, and is not a
@@ -131,23 +131,23 @@ def _refused_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> s
     """
     current_flags = facts.mesos.agent.flags if facts.mesos.agent else {}
     known_name = facts.mesos.registered_as
-    if not logins.agents_have_own(cluster) or known_name.lower() in ("", flags["hostname"].lower()):
+    if not logins.agents_have_own_credentials(cluster) or known_name.lower() in ("", flags["hostname"].lower()):
         return ""
 
     # An earlier run may have written new flags that the masters have not accepted. The current flags then do not show
     # the address that the masters know, but the registered name does if it is an IP address.
     is_change_pending = known_name != current_flags.get("hostname") and is_address(known_name)
-    known_address = known_name if is_change_pending else address_in(current_flags)
-    has_moved = bool(known_address) and (known_address != address_in(flags) or is_loopback(known_address))
+    known_address = known_name if is_change_pending else get_advertised_address(current_flags)
+    has_moved = bool(known_address) and (known_address != get_advertised_address(flags) or is_loopback(known_address))
     return known_name if has_moved else ""
 
 
-def address_in(flags: Mapping[str, str]) -> str:
+def get_advertised_address(flags: Mapping[str, str]) -> str:
     """Return the address that an agent with these flags advertises, or "" if it determines one itself."""
     return flags.get("advertise_ip") or flags.get("ip", "")
 
 
-def _lost_by_executors(host: Host, old_flags: Mapping[str, str], new_flags: Mapping[str, str]) -> str:
+def _find_change_that_breaks_executors(host: Host, old_flags: Mapping[str, str], new_flags: Mapping[str, str]) -> str:
     """Describe the change of flags after which running executors could not reconnect to their agent, or return ""."""
     if old_flags.get("port") != new_flags["port"]:
         return f"port: {old_flags.get('port')} -> {new_flags['port']}"
@@ -158,9 +158,9 @@ def _lost_by_executors(host: Host, old_flags: Mapping[str, str], new_flags: Mapp
     return ""
 
 
-def _by_policy(current: Configured, flags: Mapping[str, str]) -> Reconfiguration:
+def _apply_policy(current: Configured, flags: Mapping[str, str]) -> Reconfiguration:
     """Decide the fate of an agent that follows Apache's rules, by its `reconfiguration_policy`."""
-    changes = compare(current.flags, flags)
+    changes = compare_flags(current.flags, flags)
     old_role, new_role = current.flags.get("default_role", "*"), flags.get("default_role", "*")
     # Only Apache's agent uses the default role.
     if current.runtime == "apache" and old_role != new_role:
@@ -172,12 +172,12 @@ def _by_policy(current: Configured, flags: Mapping[str, str]) -> Reconfiguration
     return Reconfiguration(Fate.RENEWED, "; ".join(map(str, refused)), may_be_additive=not changes.other)
 
 
-def renewal(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> list[Resource]:
+def build_renewal_resources(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> list[Resource]:
     """Return the command that makes the agent forget its id, or nothing if it can keep the id.
 
     The command must run before the new flags are written, because the agent could start with them at any time.
     """
-    fate = reconfiguration(cluster, host, facts, flags).fate
+    fate = plan_reconfiguration(cluster, host, facts, flags).fate
     if fate not in (Fate.RENEWED, Fate.SEPARATED):
         return []
 
@@ -194,10 +194,10 @@ def renewal(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]
 
 def holds_volumes(facts: Facts) -> bool:
     """Return whether the host's agent has persistent volumes, or reservations on its data disks."""
-    return bool(facts.mesos.volumes or reserved_disks(facts))
+    return bool(facts.mesos.volumes or list_reserved_disks(facts))
 
 
-def reserved_disks(facts: Facts) -> list[str]:
+def list_reserved_disks(facts: Facts) -> list[str]:
     """Return the paths of the data disks on which the host's agent has a volume or a reservation."""
     if (agent := facts.mesos.agent) is None:
         return []
@@ -209,7 +209,7 @@ def reserved_disks(facts: Facts) -> list[str]:
     return [disk for disk in disks if any(disk in path for path in paths)]
 
 
-def copied_from(cluster: Cluster, host: Host, agent: Configured) -> str:
+def find_clone_source(cluster: Cluster, host: Host, agent: Configured) -> str:
     """Return the name of the host from which this one seems to be cloned, or "".
 
     That is the case if the agent's current configuration has the host name of another agent in the inventory.
@@ -221,7 +221,7 @@ def copied_from(cluster: Cluster, host: Host, agent: Configured) -> str:
     return next((other.name for other in agent_hosts if agent_hostname(cluster, other) == hostname), "")
 
 
-def compare(old_flags: Mapping[str, str], new_flags: Mapping[str, str]) -> Changes:
+def compare_flags(old_flags: Mapping[str, str], new_flags: Mapping[str, str]) -> Changes:
     """Return the differences between an agent's old and new flags, as far as they are part of its identity."""
     changes = Changes()
     for name in ("hostname", "port", "domain"):
@@ -237,17 +237,17 @@ def compare(old_flags: Mapping[str, str], new_flags: Mapping[str, str]) -> Chang
 
 def _compare_items(kind: Literal["attribute", "resource"], old_text: str, new_text: str, changes: Changes) -> None:
     """Add to `changes` the differences between the old and the new value of `--attributes` or `--resources`."""
-    old_items, new_items = offered.amounts(old_text), offered.amounts(new_text)
+    old_items, new_items = offered.parse_amounts(old_text), offered.parse_amounts(new_text)
     is_resource = kind == "resource"
     for name in dict.fromkeys((*old_items, *new_items)):
         old, new = old_items.get(name, ""), new_items.get(name, "")
-        if old == new or (_number(old) is not None and _number(old) == _number(new)):
+        if old == new or (_parse_number(old) is not None and _parse_number(old) == _parse_number(new)):
             continue
 
         is_left_to_detection = is_resource and name in DETECTED and not (old and new)
         if is_left_to_detection:
             group = changes.unknown
-        elif not old or _within(old, new) or (is_resource and _less(old, new)):
+        elif not old or _ranges_lie_within(old, new) or (is_resource and _is_at_most(old, new)):
             # The item is new, or its ranges, its amount or its set have only grown.
             group = changes.more
         else:
@@ -255,50 +255,50 @@ def _compare_items(kind: Literal["attribute", "resource"], old_text: str, new_te
         group.append(FlagDifference(kind, name, old, new))
 
 
-def excess(held: Sequence[str], amount: str) -> str:
+def describe_excess(held: Sequence[str], amount: str) -> str:
     """Describe what tasks and reservations hold of a resource if the new `amount` would not cover it, or return "".
 
     `held` has their amounts. For a scalar resource, the result is the sum of those. For ranges and sets, it lists the
     items that are not in `amount`.
     """
-    numbers = [number for number in map(_number, held) if number is not None]
+    numbers = [number for number in map(_parse_number, held) if number is not None]
     if numbers:
         total = round(sum(numbers), 3)
-        return f"{total:.12g}" if total > (_number(amount) or 0) else ""
+        return f"{total:.12g}" if total > (_parse_number(amount) or 0) else ""
 
-    ranges = _ranges(amount)
-    ports = {port for value in held for begin, end in _ranges(value) for port in range(begin, end + 1)}
+    ranges = _parse_ranges(amount)
+    ports = {port for value in held for begin, end in _parse_ranges(value) for port in range(begin, end + 1)}
     outside = [str(port) for port in sorted(ports) if not any(low <= port <= high for low, high in ranges)]
-    outside += sorted({item for value in held for item in _set(value)} - _set(amount))
-    return some(outside, "in all") if outside else ""
+    outside += sorted({item for value in held for item in _parse_set(value)} - _parse_set(amount))
+    return list_some(outside, "in all") if outside else ""
 
 
-def _less(old: str, new: str) -> bool:
+def _is_at_most(old: str, new: str) -> bool:
     """Return whether `old` is a number no larger than `new`, or a subset of the set `new`."""
-    first, second = _number(old), _number(new)
+    first, second = _parse_number(old), _parse_number(new)
     if first is not None and second is not None:
         return first <= second
-    return bool(_set(old)) and _set(old) <= _set(new)
+    return bool(_parse_set(old)) and _parse_set(old) <= _parse_set(new)
 
 
-def _within(old: str, new: str) -> bool:
+def _ranges_lie_within(old: str, new: str) -> bool:
     """Return whether `old` consists of ranges, and each lies within one of the ranges in `new`."""
-    outer = _ranges(new)
-    inner = _ranges(old)
+    outer = _parse_ranges(new)
+    inner = _parse_ranges(old)
     return bool(inner) and all(any(low <= begin and end <= high for low, high in outer) for begin, end in inner)
 
 
-def _number(text: str) -> float | None:
+def _parse_number(text: str) -> float | None:
     return float(text) if re.fullmatch(r"[0-9]+(\.[0-9]+)?", text) else None
 
 
-def _ranges(text: str) -> list[tuple[int, int]]:
+def _parse_ranges(text: str) -> list[tuple[int, int]]:
     """Parse a value such as `[1-5,8-9]`. Return [] for any other kind of value."""
     if not re.fullmatch(r"\[[0-9]+-[0-9]+(,[0-9]+-[0-9]+)*\]", text):
         return []
     return [(int(low), int(high)) for low, _, high in (pair.partition("-") for pair in text[1:-1].split(","))]
 
 
-def _set(text: str) -> set[str]:
+def _parse_set(text: str) -> set[str]:
     """Parse a value such as `{a,b}`. Return an empty set for any other kind of value."""
     return set(text[1:-1].split(",")) if re.fullmatch(r"\{.+\}", text) else set()

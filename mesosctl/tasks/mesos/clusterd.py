@@ -33,7 +33,7 @@ _CONTROLLERS = {"cpu": "cpu", "cpuset": "cpuset", "hugetlb": "hugetlb", "io": "i
 """The kernel's cgroup controller for each Mesos isolator `cgroups/NAME`."""
 
 
-def packages_for(source: MesosPackages, facts: Facts) -> MesosPackages:
+def resolve_packages(source: MesosPackages, facts: Facts) -> MesosPackages:
     """Return Clusterd's package names and repository for the host's OS. Any other `source` is returned unchanged."""
     if not isinstance(source, Clusterd):
         return source
@@ -48,7 +48,7 @@ def packages_for(source: MesosPackages, facts: Facts) -> MesosPackages:
     return MesosPackages(source.packages or (name,), source.mirror and f"{source.mirror}/{path}", source.gpg_key)
 
 
-def libraries(facts: Facts) -> tuple[str, ...]:
+def list_extra_libraries(facts: Facts) -> tuple[str, ...]:
     """Return the packages that Clusterd needs but does not declare, beyond those that every build of Mesos needs."""
     if facts.package_manager != "apt":
         return ("apr-util",)
@@ -66,7 +66,7 @@ def runs_on(cluster: Cluster, facts: Facts) -> bool:
     return cluster.mesos_kind is MesosKind.CLUSTERD or (cluster.distribution == "preinstalled" and facts.clusterd)
 
 
-def control_group(cluster: Cluster, host: Host) -> str:
+def get_cgroup_path(cluster: Cluster, host: Host) -> str:
     """Return the path of the cgroup that must exist before the agent starts, or "" for mesosctl's own agent.
 
     Without it, Clusterd's agent aborts at its first task outside Docker. Any agent other than mesosctl's might be
@@ -78,7 +78,7 @@ def control_group(cluster: Cluster, host: Host) -> str:
     return f"/sys/fs/cgroup/{cluster.agent(host).flags.get('cgroups_root', 'mesos').strip('/')}"
 
 
-def controllers(cluster: Cluster, host: Host) -> str:
+def format_cgroup_controllers(cluster: Cluster, host: Host) -> str:
     """Return the text to write to `cgroup.subtree_control` of the agent's cgroup, such as `+cpu +memory`.
 
     It enables the controllers that the agent's isolators need. The agent itself enables them only in the cgroups below
@@ -92,24 +92,24 @@ def controllers(cluster: Cluster, host: Host) -> str:
     return " ".join(needed)
 
 
-def agent_flags(cluster: Cluster) -> dict[str, str]:
+def build_agent_flags(cluster: Cluster) -> dict[str, str]:
     """Return the agent flags whose defaults do not work in Clusterd, or {} unless the inventory selects Clusterd."""
     return _FLAGS | _DOCKER_FLAGS if cluster.mesos_kind is MesosKind.CLUSTERD else {}
 
 
-def directories(cluster: Cluster, host: Host) -> list[Directory]:
+def list_directories(cluster: Cluster, host: Host) -> list[Directory]:
     """Return the directory that the CNI flags point to. An agent with those flags does not start without it."""
-    return [Directory(path=_NO_NETWORKS)] if host.has(Role.AGENT) and agent_flags(cluster) else []
+    return [Directory(path=_NO_NETWORKS)] if host.has(Role.AGENT) and build_agent_flags(cluster) else []
 
 
-def missing_flags(cluster: Cluster, host: Host) -> list[str]:
+def list_missing_flags(cluster: Cluster, host: Host) -> list[str]:
     """Return the flags that a preinstalled Clusterd needs, and that the inventory does not set."""
     agent = cluster.agent(host)
     needed = _FLAGS | (_DOCKER_FLAGS if "docker" in agent.containerizers else {})
-    return [flag for flag in needed if flag not in {*agent_flags(cluster), *agent.flags}]
+    return [flag for flag in needed if flag not in {*build_agent_flags(cluster), *agent.flags}]
 
 
-def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Yield a problem if Clusterd is to be installed with apt on an OS release for which it has no known packages.
 
     An apt source that does not exist would break every `apt-get update` on the host.

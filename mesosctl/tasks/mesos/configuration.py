@@ -93,31 +93,31 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     directory = configuration_directory(cluster)
     return [
         *directories.resources(cluster, host),
-        *clusterd.directories(cluster, host),
-        *_agent_renewal(cluster, host, facts),
-        *_configuration_files(cluster, host, facts),
+        *clusterd.list_directories(cluster, host),
+        *_renew_agent_if_needed(cluster, host, facts),
+        *_build_file_resources(cluster, host, facts),
         *logins.resources(cluster, host, facts),
         *task_user.resources(cluster, host),
         security.executor_key(cluster, host, directory, facts),
-        *executor_tls.files(cluster, host, directory),
+        *executor_tls.build_file_resources(cluster, host, directory),
     ]
 
 
-def _agent_renewal(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _renew_agent_if_needed(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the command that makes an existing agent forget its id, if it could not start with its new flags
     otherwise.
     """
     if not host.has(Role.AGENT) or not facts.mesos.agent:
         return []
-    return agent_identity.renewal(cluster, host, facts, flags.agent_flags(cluster, host, facts))
+    return agent_identity.build_renewal_resources(cluster, host, facts, flags.agent_flags(cluster, host, facts))
 
 
-def _configuration_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _build_file_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a resource for each file of the configuration directory, which writes it or, if it is not needed, reverts
     it.
     """
-    needed = _needed_files(cluster, host, facts)
-    directory, services = configuration_directory(cluster), services_of(host)
+    needed = _render_needed_files(cluster, host, facts)
+    directory, services = configuration_directory(cluster), list_services(host)
 
     desired: list[Resource] = []
     for name in dict.fromkeys([*FILES, *needed]):
@@ -140,30 +140,30 @@ def _configuration_files(cluster: Cluster, host: Host, facts: Facts) -> list[Res
     return desired
 
 
-def _needed_files(cluster: Cluster, host: Host, facts: Facts) -> dict[str, ConfigurationFile]:
+def _render_needed_files(cluster: Cluster, host: Host, facts: Facts) -> dict[str, ConfigurationFile]:
     """Return the files that the host's roles need in the configuration directory, by name."""
     files = {}
     if host.has(Role.MASTER):
-        files["mesos-master-env.sh"] = _master_env(flags.master_flags(cluster, host))
-        files["mesos-deploy-env.sh"] = _deploy_env(facts)
-        files["masters"] = _node_list(cluster, Role.MASTER)
-        files["agents"] = files["slaves"] = _node_list(cluster, Role.AGENT)
+        files["mesos-master-env.sh"] = _render_master_env(flags.master_flags(cluster, host))
+        files["mesos-deploy-env.sh"] = _render_deploy_env(facts)
+        files["masters"] = _render_node_list(cluster, Role.MASTER)
+        files["agents"] = files["slaves"] = _render_node_list(cluster, Role.AGENT)
 
     if host.has(Role.AGENT):
-        files["mesos-agent-env.sh"] = _agent_env(flags.agent_flags(cluster, host, facts))
-        files["mesos-slave-env.sh"] = _slave_env(cluster)
+        files["mesos-agent-env.sh"] = _render_agent_env(flags.agent_flags(cluster, host, facts))
+        files["mesos-slave-env.sh"] = _render_slave_env(cluster)
 
-    if services_of(host) and flags.browser_flags(cluster):
-        files["browser-hosts"] = _browser_hosts(cluster)
+    if list_services(host) and flags.browser_flags(cluster):
+        files["browser-hosts"] = _render_browser_hosts(cluster)
 
-    for name, content in _login_files(cluster, host).items():
+    for name, content in _render_login_files(cluster, host).items():
         files[name] = ConfigurationFile(content, "0600")
     for name, content in security.files(cluster, host).items():
         files[name] = ConfigurationFile(content, "0644" if name in security.PUBLIC else "0600")
     return files
 
 
-def _master_env(master_flags: Mapping[str, str]) -> ConfigurationFile:
+def _render_master_env(master_flags: Mapping[str, str]) -> ConfigurationFile:
     # The template has fixed places for the flags that the install guide uses. The other flags must keep their order
     # around those, because any change to the file restarts the master.
     general, from_zk_on = flags.split_at(master_flags, "zk")
@@ -171,15 +171,15 @@ def _master_env(master_flags: Mapping[str, str]) -> ConfigurationFile:
         f"{TEMPLATES}/mesos-master-env.sh",
         log_dir=general.pop("log_dir"),
         work_dir=general.pop("work_dir"),
-        general_variables=_variables(general),
+        general_variables=_to_variables(general),
         zk=from_zk_on.pop("zk", ""),
         quorum=from_zk_on.pop("quorum", ""),
-        further_variables=_variables(from_zk_on),
+        further_variables=_to_variables(from_zk_on),
     )
-    return ConfigurationFile(content, _mode_for(master_flags))
+    return ConfigurationFile(content, _choose_file_mode(master_flags))
 
 
-def _agent_env(agent_flags: Mapping[str, str]) -> ConfigurationFile:
+def _render_agent_env(agent_flags: Mapping[str, str]) -> ConfigurationFile:
     remaining = dict(agent_flags)
     content = render(
         f"{TEMPLATES}/mesos-agent-env.sh",
@@ -187,30 +187,30 @@ def _agent_env(agent_flags: Mapping[str, str]) -> ConfigurationFile:
         log_dir=remaining.pop("log_dir"),
         work_dir=remaining.pop("work_dir"),
         containerizers=remaining.pop("containerizers"),
-        further_variables=_variables(remaining),
+        further_variables=_to_variables(remaining),
     )
-    return ConfigurationFile(content, _mode_for(agent_flags))
+    return ConfigurationFile(content, _choose_file_mode(agent_flags))
 
 
-def _variables(program_flags: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+def _to_variables(program_flags: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     """Return the flags as (name, value) pairs of environment variables. `LIBPROCESS_` settings keep their names."""
     return tuple(
         (name if name.startswith("LIBPROCESS_") else f"MESOS_{name}", value) for name, value in program_flags.items()
     )
 
 
-def _mode_for(program_flags: Mapping[str, str]) -> str:
+def _choose_file_mode(program_flags: Mapping[str, str]) -> str:
     has_secret = any(holds_secret(name, value) for name, value in program_flags.items())
     return "0600" if has_secret else "0644"
 
 
-def _slave_env(cluster: Cluster) -> ConfigurationFile:
+def _render_slave_env(cluster: Cluster) -> ConfigurationFile:
     """Return mesos-slave-env.sh, the agent's environment file under its old name. It refers to mesos-agent-env.sh."""
     agent_env = f"{configuration_directory(cluster)}/mesos-agent-env.sh"
     return ConfigurationFile(render(f"{TEMPLATES}/mesos-slave-env.sh", agent_env=agent_env))
 
 
-def _deploy_env(facts: Facts) -> ConfigurationFile:
+def _render_deploy_env(facts: Facts) -> ConfigurationFile:
     """Return mesos-deploy-env.sh, which tells Mesos' start scripts how to reach the other hosts by SSH."""
     home = root(facts).home
     key, ssh_config = f"{home}/{NODE_KEY}", f"{home}/{SCRIPTS_SSH_CONFIG}"
@@ -218,13 +218,13 @@ def _deploy_env(facts: Facts) -> ConfigurationFile:
 
 
 @once_per_cluster
-def _node_list(cluster: Cluster, role: Role) -> ConfigurationFile:
+def _render_node_list(cluster: Cluster, role: Role) -> ConfigurationFile:
     addresses = tuple(host.address for host in cluster.with_role(role))
     return ConfigurationFile(render(f"{TEMPLATES}/nodes", role=f"{role}s", addresses=addresses))
 
 
 @once_per_cluster
-def _browser_hosts(cluster: Cluster) -> ConfigurationFile:
+def _render_browser_hosts(cluster: Cluster) -> ConfigurationFile:
     """Return the file that lists every address at which a browser may open the web UI of a master, agent or
     Marathon.
     """
@@ -244,13 +244,13 @@ def _browser_hosts(cluster: Cluster) -> ConfigurationFile:
     return ConfigurationFile(render(f"{TEMPLATES}/browser-hosts", hosts=tuple(dict.fromkeys(addresses))))
 
 
-def _login_files(cluster: Cluster, host: Host) -> dict[str, str]:
+def _render_login_files(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the content of the files with credentials for ZooKeeper, Marathon and Docker registries, by name."""
     is_master, is_marathon = host.has(Role.MASTER), host.has(Role.MARATHON)
     files = {}
 
     zookeeper_has_login = cluster.zookeeper.credentials and cluster.with_role(Role.ZOOKEEPER)
-    if zookeeper_has_login and programs_of(host):
+    if zookeeper_has_login and list_mesos_programs(host):
         # An agent only looks up the leading master, which needs no credential in a secured cluster. Mesos uses the
         # file's whole content as the URL, so it must not end with a newline.
         files["zk"] = zookeeper_url(cluster, cluster.mesos.zk_path, login=is_master or not cluster.vault)
@@ -258,13 +258,13 @@ def _login_files(cluster: Cluster, host: Host) -> dict[str, str]:
     if (is_master or is_marathon) and flags.login_flags(cluster):
         files["zk-logins"] = "".join(f"{login}\n" for login in zookeeper_logins(cluster)[1:])
 
-    if is_marathon and (further_logins := marathon_logins(cluster)):
+    if is_marathon and (further_logins := list_extra_marathon_logins(cluster)):
         files["http-logins"] = "".join(f"{login}\n" for login in further_logins)
 
     return {**files, **registry_logins.files(cluster, host)}
 
 
-def marathon_logins(cluster: Cluster) -> tuple[str, ...]:
+def list_extra_marathon_logins(cluster: Cluster) -> tuple[str, ...]:
     """Return the `user:password` pairs that Marathon accepts in addition to its `http_credentials`.
 
     There are some only while the operator's password is being rotated, and two passwords are valid. Only the Marathon
@@ -276,11 +276,11 @@ def marathon_logins(cluster: Cluster) -> tuple[str, ...]:
     return tuple(f"{user}:{generation.passwords[user]}" for generation in cluster.vault.generations[1:])
 
 
-def services_of(host: Host) -> tuple[str, ...]:
+def list_services(host: Host) -> tuple[str, ...]:
     """Return the host's services that may read files in the configuration directory: master, agent and Marathon."""
-    return (*programs_of(host), *(["marathon"] if host.has(Role.MARATHON) else []))
+    return (*list_mesos_programs(host), *(["marathon"] if host.has(Role.MARATHON) else []))
 
 
-def programs_of(host: Host) -> tuple[str, ...]:
+def list_mesos_programs(host: Host) -> tuple[str, ...]:
     """Return which of `mesos-master` and `mesos-agent` the host runs. Their services have the same names."""
     return tuple(program for role, program in PROGRAMS.items() if host.has(role))

@@ -40,12 +40,12 @@ class _Use(NamedTuple):
 
 def resources(cluster: Cluster, host: Host) -> list[Directory]:
     """Return the log and data directories of the host's master and agent, or nothing if it has neither."""
-    data_uses = _data_uses(cluster, host)
+    data_uses = _list_data_uses(cluster, host)
     if not data_uses:
         return []
 
     log_use = _Use(cluster.mesos.log_dir, data_uses[0].service, "mesos.log_dir", LOG_ENTRIES)
-    has_private_logs = _can_close_logs(cluster, data_uses)
+    has_private_logs = _should_restrict_log_dir(cluster, data_uses)
 
     # Several keys of the inventory may have the same path. That directory then gets the entries of all its uses.
     directories: dict[str, Directory] = {}
@@ -56,7 +56,7 @@ def resources(cluster: Cluster, host: Host) -> list[Directory]:
     return list(directories.values())
 
 
-def _data_uses(cluster: Cluster, host: Host) -> list[_Use]:
+def _list_data_uses(cluster: Cluster, host: Host) -> list[_Use]:
     """Return the uses of the work directories and data disks on a host."""
     uses = []
     if host.has(Role.MASTER):
@@ -74,7 +74,7 @@ def _data_uses(cluster: Cluster, host: Host) -> list[_Use]:
     return uses
 
 
-def _can_close_logs(cluster: Cluster, data_uses: list[_Use]) -> bool:
+def _should_restrict_log_dir(cluster: Cluster, data_uses: list[_Use]) -> bool:
     """Return whether other users should be denied access to the log directory.
 
     The logs contain the audit lines of all accounts, so the hardening setting `private_directories` restricts them.

@@ -45,16 +45,16 @@ _TRUSTS = '[ "$(cat ca.pem {certificate})" = "$(cat {trusted})" ]'
 _TRUST = "cat ca.pem {certificate} >{trusted}.new && chmod 644 {trusted}.new && mv {trusted}.new {trusted}"
 
 
-def agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
+def build_agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
     """Return the agent flags that pass the TLS settings to executors, and make the agent trust their certificate.
 
     `directory` is the one that holds the key and the certificates.
     """
-    if not _needed(cluster):
+    if not _is_needed(cluster):
         return {}
 
     flags = {}
-    declared_variables = _given(cluster.agent(host).flags)
+    declared_variables = _parse_declared_variables(cluster.agent(host).flags)
     if declared_variables is not None:
         variables = {
             "LIBPROCESS_SSL_ENABLED": "true",
@@ -69,7 +69,7 @@ def agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
     return flags
 
 
-def _given(flags: Mapping[str, str]) -> dict[str, str] | None:
+def _parse_declared_variables(flags: Mapping[str, str]) -> dict[str, str] | None:
     """Return the executors' environment variables that the inventory sets in the agent's flags.
 
     Returns None if the flag is not a JSON object, as when it refers to a file. mesosctl then leaves the flag as it is.
@@ -81,12 +81,12 @@ def _given(flags: Mapping[str, str]) -> dict[str, str] | None:
     return variables if isinstance(variables, dict) else None
 
 
-def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
+def build_file_resources(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
     """Return the command that generates the executors' key and certificate on the host, and the agent's CA file.
 
     On a host that does not need them, return the resources that remove these files.
     """
-    if not (_needed(cluster) and host.has(Role.AGENT)):
+    if not (_is_needed(cluster) and host.has(Role.AGENT)):
         return [FileReverted(path=f"{directory}/{name}") for name in (CERTIFICATE, KEY, TRUSTED)]
 
     kind, check_option = ("IP", "-checkip") if is_address(host.address) else ("DNS", "-checkhost")
@@ -116,6 +116,6 @@ def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
     ]
 
 
-def _needed(cluster: Cluster) -> bool:
+def _is_needed(cluster: Cluster) -> bool:
     """Return whether the cluster uses TLS with a Mesos whose executors need a key, as those of Apache Mesos do."""
     return not cluster.can(Capability.TLS_WITHOUT_SETUP) and cluster.mesos.tls is not None

@@ -15,7 +15,7 @@ UNNAMED = "default"
 """The name for a zone or region that the inventory leaves out, since Mesos requires both."""
 
 
-def agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
+def build_agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the agent's `domain` flag, or {} if the host has neither a zone nor a region.
 
     A missing region is taken from the masters, and never from other agents. The domain is part of an agent's identity,
@@ -23,20 +23,20 @@ def agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     """
     if not (host.zone or host.region):
         return {}
-    return _flags(host.region or _only_region(cluster, Role.MASTER) or UNNAMED, host.zone)
+    return _format_domain_flag(host.region or _find_common_region(cluster, Role.MASTER) or UNNAMED, host.zone)
 
 
-def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
+def build_master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the master's `domain` flag, or {} if it needs none.
 
     It needs one if the masters have a region. Apache's masters also need one if any agent has a domain, because they
     would refuse that agent otherwise.
     """
     is_needed = not cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE) and _has_domains(cluster)
-    region = _only_region(cluster, Role.MASTER)
+    region = _find_common_region(cluster, Role.MASTER)
     if not (region or is_needed):
         return {}
-    return _flags(region or _only_region(cluster, Role.AGENT) or UNNAMED, host.zone)
+    return _format_domain_flag(region or _find_common_region(cluster, Role.AGENT) or UNNAMED, host.zone)
 
 
 @once_per_cluster
@@ -46,12 +46,12 @@ def _has_domains(cluster: Cluster) -> bool:
 
 
 @once_per_cluster
-def _only_region(cluster: Cluster, role: Role) -> str | None:
+def _find_common_region(cluster: Cluster, role: Role) -> str | None:
     """Return the region of the hosts with this role, or None unless they specify exactly one."""
     regions = {host.region for host in cluster.with_role(role) if host.region}
     return regions.pop() if len(regions) == 1 else None
 
 
-def _flags(region: str, zone: str | None) -> dict[str, str]:
+def _format_domain_flag(region: str, zone: str | None) -> dict[str, str]:
     fault_domain = {"region": {"name": region}, "zone": {"name": zone or UNNAMED}}
     return {"domain": json.dumps({"fault_domain": fault_domain}, separators=(",", ":"))}

@@ -42,7 +42,7 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         "cluster": mesos.cluster,
         "port": str(mesos.master.port),
         "hostname": host.address,
-        **fault_domain.master_flags(cluster, host),
+        **fault_domain.build_master_flags(cluster, host),
         **patience.master_flags(cluster),
         **limit_flags(mesos.master.limits),
         **browser_flags(cluster),
@@ -82,7 +82,7 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
     """
     mesos, agent = cluster.mesos, cluster.agent(host)
     flags = {
-        "master": _zookeeper_flag(cluster) or first_master(cluster),
+        "master": _zookeeper_flag(cluster) or first_master_endpoint(cluster),
         "log_dir": mesos.log_dir,
         "work_dir": agent.work_dir,
         "containerizers": ",".join(agent.containerizers),
@@ -92,9 +92,9 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         "executor_reregistration_timeout": "15secs",
         **patience.agent_flags(cluster),
         "hostname": agent_hostname(cluster, host),
-        "attributes": _pairs(agent.attributes),
-        "resources": offered.flag(agent, facts),
-        **fault_domain.agent_flags(cluster, host),
+        "attributes": _format_attributes(agent.attributes),
+        "resources": offered.format_resources_flag(agent, facts),
+        **fault_domain.build_agent_flags(cluster, host),
         **browser_flags(cluster),
     }
 
@@ -105,7 +105,7 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
 
     listens_on_all = host.place and host.place.agent_listens_on_all
     flags |= _address_flag(host, "advertise_ip" if listens_on_all else "ip", agent.flags)
-    flags |= _agent_flags_of_distribution(cluster) | clusterd.agent_flags(cluster)
+    flags |= _agent_flags_of_distribution(cluster) | clusterd.build_agent_flags(cluster)
     flags = {flag: value for flag, value in flags.items() if value}
 
     security_flags = _agent_security_flags(cluster, host)
@@ -125,7 +125,7 @@ def _zookeeper_flag(cluster: Cluster) -> str:
     return url
 
 
-def first_master(cluster: Cluster) -> str:
+def first_master_endpoint(cluster: Cluster) -> str:
     """Return HOST:PORT of the first master, for a cluster without ZooKeeper. Return "" if there is no master."""
     masters = cluster.with_role(Role.MASTER)
     return endpoint(masters[0].address, cluster.mesos.master.port) if masters else ""
@@ -150,8 +150,8 @@ def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
 
     return {
         "volume_retention": cluster.volume_retention or "",
-        **_task_limits(cluster.tasks),
-        **_hardening(cluster.hardening),
+        **_task_limit_flags(cluster.tasks),
+        **_hardening_flags(cluster.hardening),
         **task_user.agent_flags(cluster),
         **registry_logins.agent_flags(cluster),
     }
@@ -170,10 +170,10 @@ def _agent_security_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         # Without this flag, Apache's agent refuses the tokens of executors.
         flags["http_authenticators"] = "basic,jwt"
 
-    return flags | executor_tls.agent_flags(cluster, host, configuration_directory(cluster))
+    return flags | executor_tls.build_agent_flags(cluster, host, configuration_directory(cluster))
 
 
-def _task_limits(limits: TaskLimits) -> dict[str, str]:
+def _task_limit_flags(limits: TaskLimits) -> dict[str, str]:
     """Return the bundled agent's flags for the inventory's section `tasks`. A flag that is not set has the value ""."""
     return {
         "enforce_container_mem": "true" if limits.enforce_mem else "",
@@ -187,7 +187,7 @@ def _task_limits(limits: TaskLimits) -> dict[str, str]:
     }
 
 
-def _hardening(hardening: Hardening) -> dict[str, str]:
+def _hardening_flags(hardening: Hardening) -> dict[str, str]:
     """Return the bundled agent's flags for the inventory's section `hardening`. A flag that is not set has the value
     "".
     """
@@ -198,7 +198,7 @@ def _hardening(hardening: Hardening) -> dict[str, str]:
     }
 
 
-def _pairs(values: Mapping[str, str]) -> str:
+def _format_attributes(values: Mapping[str, str]) -> str:
     return ";".join(f"{name}:{value}" for name, value in values.items())
 
 

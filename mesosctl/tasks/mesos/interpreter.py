@@ -14,7 +14,7 @@ PYTHON_REPLACED = "python-replaced"
 FIX = "mesosctl bootstrap installs the runtime for the current Python; tasks keep running"
 
 
-def question(releases: tuple[str, ...] = (CURRENT, MARATHON_RELEASE)) -> str:
+def build_python_check(releases: tuple[str, ...] = (CURRENT, MARATHON_RELEASE)) -> str:
     """Return shell commands that check the Python of each release directory in `releases`.
 
     If an interpreter is missing or has the wrong version, they report `python_replaced` with its path. They use the
@@ -31,6 +31,6 @@ done
 """
 
 
-def failure(interpreter: str) -> Problem:
+def describe_replaced_python(interpreter: str) -> Problem:
     message = f"the runtime's Python, {interpreter}, was removed or replaced: no task or service can start"
     return Problem(PYTHON_REPLACED, (), message, FIX, title="Python was replaced")

@@ -62,13 +62,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     # this, each master keeps its current setting.
     accepted = cluster.shared_login.accepted
     accepts_shared = facts.mesos.logins.accepts_shared if accepted is None else accepted
-    users = _merged(cluster, facts.mesos.users) if are_used(cluster) else ()
+    users = _merge_with_host_users(cluster, facts.mesos.users) if are_used(cluster) else ()
 
     # Empty content means that the host must not have the file.
     contents = {_path(cluster, role): "" for role in FILES}
     for role in FILES.keys() & host.roles:
         contents[_path(cluster, role)] = (
-            _content(cluster, host, role, accepts_shared, users) if flags(cluster, role) else ""
+            _format_login_file(cluster, host, role, accepts_shared, users) if flags(cluster, role) else ""
         )
     contents[f"{configuration_directory(cluster)}/{USERS}"] = (
         format_users(users) if users and any(contents.values()) else ""
@@ -86,7 +86,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 @once_per_cluster
-def _merged(cluster: Cluster, host_users: Users) -> Users:
+def _merge_with_host_users(cluster: Cluster, host_users: Users) -> Users:
     """Merge this machine's user list with a host's, so that the host keeps the changes that this machine lacks."""
     return merge_users(cluster.users, host_users)
 
@@ -111,7 +111,7 @@ def is_reserved(cluster: Cluster, name: str) -> bool:
     return any(program.login.reserves(name) for program in runtime_programs.ALL if program.login)
 
 
-def _people(cluster: Cluster, users: Users) -> Iterator[LoginEntry]:
+def _make_user_logins(cluster: Cluster, users: Users) -> Iterator[LoginEntry]:
     """Yield the logins of people and CI jobs, which masters, agents and Marathon all accept."""
     for user in users:
         # The inventory may have got a credential with this name after the user was created.
@@ -121,11 +121,11 @@ def _people(cluster: Cluster, users: Users) -> Iterator[LoginEntry]:
 
 def metrics_credential(cluster: Cluster) -> tuple[str, str] | None:
     """Return the name and password with which Prometheus reads metrics, or None if the programs have no such login."""
-    return (METRICS, cluster.vault.derived_passwords(METRICS)[0]) if cluster.vault and are_used(cluster) else None
+    return (METRICS, cluster.vault.derive_passwords(METRICS)[0]) if cluster.vault and are_used(cluster) else None
 
 
 @once_per_cluster
-def agents_have_own(cluster: Cluster) -> bool:
+def agents_have_own_credentials(cluster: Cluster) -> bool:
     """Return whether each agent registers with a credential of its own, instead of one that all agents share.
 
     This is not the case if the inventory itself decides who may register, with its own password, ACLs or flags.
@@ -150,7 +150,7 @@ def is_generated(cluster: Cluster, principal: str) -> bool:
     )
 
 
-def kind_of(cluster: Cluster, principal: str) -> LoginKind:
+def choose_login_kind(cluster: Cluster, principal: str) -> LoginKind:
     """Return the kind of login, and thereby the rights, of a principal of `mesos.authentication.credentials`."""
     authentication, admins = cluster.mesos.authentication, cluster.hardening.admin_credentials
     assert authentication
@@ -171,7 +171,8 @@ def admins_of_agents(cluster: Cluster) -> dict[str, Secret]:
     return {
         principal: secret
         for principal, secret in authentication.credentials.items()
-        if principal not in (authentication.agents, authentication.marathon) and kind_of(cluster, principal) == "admin"
+        if principal not in (authentication.agents, authentication.marathon)
+        and choose_login_kind(cluster, principal) == "admin"
     }
 
 
@@ -179,47 +180,47 @@ def _path(cluster: Cluster, role: Role) -> str:
     return f"{configuration_directory(cluster)}/{FILES[role]}"
 
 
-def _content(cluster: Cluster, host: Host, role: Role, accepts_shared: bool, users: Users) -> str:
+def _format_login_file(cluster: Cluster, host: Host, role: Role, accepts_shared: bool, users: Users) -> str:
     if role is Role.AGENT:
-        return format_logins((*_everywhere(cluster, users), *_of_agent(cluster, host)))
-    return _of_servers(cluster, role, accepts_shared, users)
+        return format_logins((*_make_common_logins(cluster, users), *_make_agent_logins(cluster, host)))
+    return _format_server_logins(cluster, role, accepts_shared, users)
 
 
 @once_per_cluster
-def _everywhere(cluster: Cluster, users: Users) -> tuple[LoginEntry, ...]:
+def _make_common_logins(cluster: Cluster, users: Users) -> tuple[LoginEntry, ...]:
     """Return the logins that every program accepts: that of Prometheus, and those of the users."""
-    return (_derived(cluster, METRICS, "metrics"), *_people(cluster, users))
+    return (_make_derived_login(cluster, METRICS, "metrics"), *_make_user_logins(cluster, users))
 
 
 @once_per_cluster
-def _of_servers(cluster: Cluster, role: Role, accepts_shared: bool, users: Users) -> str:
+def _format_server_logins(cluster: Cluster, role: Role, accepts_shared: bool, users: Users) -> str:
     """Return the content of the login file for masters or for Marathon. It is the same on all hosts of that role."""
-    own = _of_masters(cluster, accepts_shared) if role is Role.MASTER else _of_marathon(cluster)
-    return format_logins((*_everywhere(cluster, users), *own))
+    own = _make_master_logins(cluster, accepts_shared) if role is Role.MASTER else _make_marathon_logins(cluster)
+    return format_logins((*_make_common_logins(cluster, users), *own))
 
 
-def _of_marathon(cluster: Cluster) -> Iterator[LoginEntry]:
+def _make_marathon_logins(cluster: Cluster) -> Iterator[LoginEntry]:
     """Yield the logins with which the cluster's other programs, such as the ingress, use Marathon's API."""
     for program in runtime_programs.ALL:
         if login := program.login:
             names = dict.fromkeys(login.name_on(host) for host in cluster.with_role(program.role))
-            yield from (_derived(cluster, name, login.kind) for name in names)
+            yield from (_make_derived_login(cluster, name, login.kind) for name in names)
 
 
-def _of_agent(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:
+def _make_agent_logins(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:
     """Yield the admin logins of a host's agent.
 
     The agent also accepts its own host's password for the `operator` account. So mesosctl can log in to an agent
     without showing it the real operator password, which is valid everywhere.
     """
-    host_hashes = _derived(cluster, agent_principal(host.name), "agent").hashes
+    host_hashes = _make_derived_login(cluster, agent_principal(host.name), "agent").hashes
     for name, secret in admins_of_agents(cluster).items():
         yield LoginEntry(
-            name, "admin", hashes=(*_hashes(cluster, name, secret), *(host_hashes if name == OPERATOR else ()))
+            name, "admin", hashes=(*_hash_credential(cluster, name, secret), *(host_hashes if name == OPERATOR else ()))
         )
 
 
-def _of_masters(cluster: Cluster, accepts_shared: bool) -> Iterator[LoginEntry]:
+def _make_master_logins(cluster: Cluster, accepts_shared: bool) -> Iterator[LoginEntry]:
     """Yield the masters' logins for the inventory's credentials, and for each agent that has a credential of its own.
 
     The inventory's credentials need no hashes here. Masters have those passwords in clear text from `--credentials`,
@@ -229,35 +230,37 @@ def _of_masters(cluster: Cluster, accepts_shared: bool) -> Iterator[LoginEntry]:
     authentication = cluster.mesos.authentication
     assert authentication
     for principal in authentication.credentials:
-        if principal != AGENT or not agents_have_own(cluster):
-            yield LoginEntry(principal, kind_of(cluster, principal))
+        if principal != AGENT or not agents_have_own_credentials(cluster):
+            yield LoginEntry(principal, choose_login_kind(cluster, principal))
         elif accepts_shared:
-            yield LoginEntry(AGENT, "agent", hashes=_hashes(cluster, AGENT, authentication.credentials[AGENT]))
+            yield LoginEntry(AGENT, "agent", hashes=_hash_credential(cluster, AGENT, authentication.credentials[AGENT]))
 
-    for host in cluster.with_role(Role.AGENT) if agents_have_own(cluster) else ():
-        yield _derived(cluster, agent_principal(host.name), "agent", agent_hostname(cluster, host))
+    for host in cluster.with_role(Role.AGENT) if agents_have_own_credentials(cluster) else ():
+        yield _make_derived_login(cluster, agent_principal(host.name), "agent", agent_hostname(cluster, host))
 
 
-def _derived(cluster: Cluster, name: str, kind: LoginKind, host: str | None = None) -> LoginEntry:
+def _make_derived_login(cluster: Cluster, name: str, kind: LoginKind, host: str | None = None) -> LoginEntry:
     """Return a login whose password is derived from the cluster's vault."""
     assert cluster.vault
-    hashes = tuple(_hash(cluster.name, name, password, True) for password in cluster.vault.derived_passwords(name))
+    hashes = tuple(
+        _hash_with_fixed_salt(cluster.name, name, password, True) for password in cluster.vault.derive_passwords(name)
+    )
     return LoginEntry(name, kind, host=host, hashes=hashes)
 
 
-def _hashes(cluster: Cluster, principal: str, secret: Secret) -> tuple[str, ...]:
+def _hash_credential(cluster: Cluster, principal: str, secret: Secret) -> tuple[str, ...]:
     """Return the hashes of a credential's password. During a rotation, a generated one has two: the old and the new."""
     assert cluster.vault
     if not is_generated(cluster, principal):
-        return (_hash(cluster.name, principal, secret.reveal(), False),)
+        return (_hash_with_fixed_salt(cluster.name, principal, secret.reveal(), False),)
     return tuple(
-        _hash(cluster.name, principal, generation.passwords[principal], True)
+        _hash_with_fixed_salt(cluster.name, principal, generation.passwords[principal], True)
         for generation in cluster.vault.generations
     )
 
 
 @functools.cache
-def _hash(cluster: str, name: str, password: str, generated: bool) -> str:
+def _hash_with_fixed_salt(cluster: str, name: str, password: str, generated: bool) -> str:
     """Hash a password with a salt made from the cluster's and the login's name, so that every run writes the same
     file.
     """

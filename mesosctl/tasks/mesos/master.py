@@ -22,12 +22,21 @@ from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 from mesosctl.tasks.common import runtime_programs, set_aside
-from mesosctl.tasks.common.local_http import packed, unpacked
+from mesosctl.tasks.common.local_http import pack_output, unpack_json_object
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.mesos import configuration, package, releases, sbin, service, start_scripts
 from mesosctl.tasks.mesos.directories import LOG_ENTRIES, MASTER_ENTRIES
 from mesosctl.tasks.mesos.flags import master_flags
-from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, leaderless, members
+from mesosctl.tasks.status import (
+    Description,
+    HostStatus,
+    Probe,
+    RoleState,
+    classify_members,
+    describe_followers,
+    describe_leaderless,
+    select_role_statuses,
+)
 
 TITLE = "Masters"
 
@@ -92,17 +101,17 @@ class Masters:
     def describe(self, unasked: frozenset[str]) -> Description:
         """Return the summary that `mesosctl status` prints. `unasked` names the hosts that could not be queried."""
         if not self.leaders:
-            return leaderless(self.missing, unasked)
-        standbys = following(len(self.followers), len(self.followers) + len(self.missing), "standby")
-        return Description.of(
+            return describe_leaderless(self.missing, unasked)
+        standbys = describe_followers(len(self.followers), len(self.followers) + len(self.missing), "standby")
+        return Description.from_health(
             self.healthy,
             f"{', '.join(self.leaders)} leads at {self.address}, {standbys}",
-            f"{self.agents} of {self.agents_declared} agents registered{self._drained()}",
+            f"{self.agents} of {self.agents_declared} agents registered{self._describe_drains()}",
             f"{plural(self.frameworks, 'framework')}, {plural(self.tasks, 'task')}",
             missing=self.missing,
         )
 
-    def _drained(self) -> str:
+    def _describe_drains(self) -> str:
         """Return a suffix such as " (a1 draining; a2 drained)", or "" if no agent is affected."""
         states = {"draining": self.draining, "drained": self.drained}
         parts = [f"{', '.join(names)} {state}" for state, names in states.items() if names]
@@ -111,7 +120,7 @@ class Masters:
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the master's service if the host is a master, and nothing otherwise."""
-    return [service.master(cluster, host, facts)] if host.has(Role.MASTER) else []
+    return [service.master_service(cluster, host, facts)] if host.has(Role.MASTER) else []
 
 
 def ask(cluster: Cluster, host: Host) -> str:
@@ -120,25 +129,27 @@ def ask(cluster: Cluster, host: Host) -> str:
     A follower only reports which master it follows, because only the leader knows the agents, frameworks and tasks. The
     shell functions `tell` and `metrics` are defined in inspection/status.sh.
     """
-    unreadable = packed(service.master_set_aside(cluster, host)) if cluster.can(Capability.SET_ASIDE) else ":"
+    unreadable = (
+        pack_output(service.build_master_set_aside_query(cluster, host)) if cluster.can(Capability.SET_ASIDE) else ":"
+    )
     return f"""\
-_standing=$({service.standing(cluster, host)})
+_standing=$({service.build_leadership_query(cluster, host)})
 tell standing "$_standing"
 if [ "$_standing" = leader ]; then
-	_metrics=$({service.master_metrics(cluster, host)})
+	_metrics=$({service.build_master_metrics_query(cluster, host)})
 	printf '%s\\n' "$_metrics" | metrics 'master/[sft][a-z]*_[a-z]*'
 	printf '%s\\n' "$_metrics" | metrics 'master/frameworks/[^/"]*/[^/"]*/subscribed'
-	tell slaves "$({packed(service.agents(cluster, host))})"
+	tell slaves "$({pack_output(service.build_agents_query(cluster, host))})"
 	tell master_set_aside "$({unreadable})"
 elif [ -n "$_standing" ]; then
-	tell follows "$({service.leader(cluster, host)})"
+	tell follows "$({service.build_leader_query(cluster, host)})"
 fi
 """
 
 
 def read(answer: PrintedValues) -> MasterState:
     """Parse the output of the commands from `ask`."""
-    metrics, agents = answer.metrics(), unpacked_agents(answer.first("slaves"))
+    metrics, agents = answer.metrics(), unpack_agents(answer.first("slaves"))
     tasks = sum(metrics.get(f"master/tasks_{state}", 0) for state in ("staging", "starting", "running"))
 
     deactivated = [agent for agent in agents if agent.get("deactivated")]
@@ -155,8 +166,10 @@ def read(answer: PrintedValues) -> MasterState:
         draining=tuple(name for name in sorted(drains) if drains[name].get("state") != "DRAINED"),
         cut_off=tuple(sorted(str(agent.get("hostname")) for agent in agents if _is_cut_off(agent))),
         disconnected=int(metrics.get("master/frameworks_disconnected", 0)),
-        subscribed=_subscribed(metrics),
-        set_aside=tuple(set_aside.problems(set_aside.read(answer.first("master_set_aside")), _repair)),
+        subscribed=_list_subscribed_frameworks(metrics),
+        set_aside=tuple(
+            set_aside.make_problems(set_aside.parse_items(answer.first("master_set_aside")), _describe_repair)
+        ),
     )
 
 
@@ -167,17 +180,17 @@ def _is_cut_off(agent: Mapping[str, Any]) -> bool:
     return not is_connected and any((agent.get("used_resources") or {}).values())
 
 
-def _repair(item: SetAside) -> str:
+def _describe_repair(item: SetAside) -> str:
     """Return the advice for a registry record that the master cannot read."""
     return f"set it again, or delete it as an admin: DELETE /set-aside?record={quote(item.id)} on the leading master"
 
 
-def unpacked_agents(packed_response: str) -> list[dict[str, Any]]:
+def unpack_agents(packed_response: str) -> list[dict[str, Any]]:
     """Return the agents in a compressed response of `/slaves`, or an empty list if it is missing or truncated."""
-    return [agent for agent in unpacked(packed_response).get("slaves") or () if isinstance(agent, dict)]
+    return [agent for agent in unpack_json_object(packed_response).get("slaves") or () if isinstance(agent, dict)]
 
 
-def _subscribed(metrics: Mapping[str, float]) -> tuple[str, ...] | None:
+def _list_subscribed_frameworks(metrics: Mapping[str, float]) -> tuple[str, ...] | None:
     """Return the names of the subscribed frameworks, or None if the master has no metrics for single frameworks.
 
     These metrics are named `master/frameworks/NAME/ID/subscribed`.
@@ -190,11 +203,11 @@ def _subscribed(metrics: Mapping[str, float]) -> tuple[str, ...] | None:
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
     """Combine the states of all masters. Return None if there are no masters, or if not all of them were queried."""
-    statuses = asked(cluster, Role.MASTER, hosts)
+    statuses = select_role_statuses(cluster, Role.MASTER, hosts)
     if not statuses:
         return None
 
-    election = members(Role.MASTER, statuses)
+    election = classify_members(Role.MASTER, statuses)
     leading = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
     leader = leading if isinstance(leading, MasterState) else MasterState(standing="")
 
@@ -212,7 +225,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
     )
 
 
-def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the configuration files and links to remove when Mesos is removed from a host.
 
     They include the agent's files, and cover every `mesos.prefix` that the host has ever had.
@@ -221,7 +234,11 @@ def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     for prefix in dict.fromkeys((*facts.mesos.prefixes, cluster.mesos.prefix)):
         cluster_with_prefix = replace(cluster, mesos=replace(cluster.mesos, prefix=prefix))
         leftovers += configuration.resources(cluster_with_prefix, replace(host, roles=frozenset()), facts)
-        leftovers += [package.all_links(package.MESOS, prefix), sbin.all_links(prefix), *start_scripts.undone(prefix)]
+        leftovers += [
+            package.all_links(package.MESOS, prefix),
+            sbin.all_links(prefix),
+            *start_scripts.revert_scripts(prefix),
+        ]
     return leftovers
 
 
@@ -229,7 +246,7 @@ def _folders_in_use(facts: Facts) -> Folders:
     return Folders(data=service.work_dir(facts.mesos.master))
 
 
-def _open_to_all(cluster: Cluster, host: Host) -> str:
+def _describe_open_access(cluster: Cluster, host: Host) -> str:
     """Return what anyone can do at this master without credentials, or "" if it requires them.
 
     Anyone who can register a framework can start tasks, and those can run as any user.
@@ -255,9 +272,9 @@ COMPONENT = Component(
     memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.MASTER),
     address=service.master_address,
-    leftovers=_leftovers,
+    leftovers=_list_leftovers,
     after_reset=lambda: [releases.all_releases()],
-    open_to_all=_open_to_all,
+    open_to_all=_describe_open_access,
     probe=Probe(
         title="Mesos",
         key="master",
@@ -266,6 +283,6 @@ COMPONENT = Component(
         read=read,
         judge=judge,
         problems=lambda state: state.set_aside,
-        document=set_aside.document,
+        document=set_aside.make_document,
     ),
 )

@@ -20,7 +20,7 @@ _KEPT_FOR_THE_SYSTEM = 5 * 1024
 _DISK = re.compile(r"disk \((?:path|mount) (.+)\)")
 
 
-def flag(agent: MesosAgent, facts: Facts | None) -> str:
+def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
     """Return the value of an agent's flag `resources`.
 
     `facts` is what the host has reported about itself. Without it, each disk size that the inventory does not give is
@@ -29,12 +29,12 @@ def flag(agent: MesosAgent, facts: Facts | None) -> str:
     if not agent.disks:
         return ";".join(f"{name}:{value}" for name, value in agent.resources.items())
 
-    current_amounts = amounts(facts.mesos.agent.flags.get("resources", "")) if facts and facts.mesos.agent else {}
+    current_amounts = parse_amounts(facts.mesos.agent.flags.get("resources", "")) if facts and facts.mesos.agent else {}
 
-    def measured(path: str) -> int:
+    def get_measured_size(path: str) -> int:
         return facts.disks[path].size if facts and path in facts.disks else 0
 
-    def at_least_present(name: str, megabytes: int) -> int:
+    def keep_current_size(name: str, megabytes: int) -> int:
         """Return `megabytes`, or the size that the agent offers now if that is larger.
 
         The size of a ZFS or Btrfs file system varies, and the agent should not be restarted when it shrinks.
@@ -43,22 +43,22 @@ def flag(agent: MesosAgent, facts: Facts | None) -> str:
 
     resources = dict(agent.resources)
     if not any(name.partition("(")[0] == "disk" for name in resources):
-        resources["disk"] = str(at_least_present("disk", _offered_part(measured(agent.work_dir))))
+        resources["disk"] = str(keep_current_size("disk", _offered_part(get_measured_size(agent.work_dir))))
 
-    entries = [_entry(name, value) for name, value in resources.items()]
+    entries = [_make_resource_json(name, value) for name, value in resources.items()]
     for disk in agent.disks:
-        size = disk.size or at_least_present(_name(disk), measured(disk.path))
+        size = disk.size or keep_current_size(_format_disk_name(disk), get_measured_size(disk.path))
         source = {"type": disk.type.name, str(disk.type): {"root": disk.path}}
-        entries.append(_entry("disk", str(size)) | {"disk": {"source": source}})
+        entries.append(_make_resource_json("disk", str(size)) | {"disk": {"source": source}})
     return json.dumps(entries, separators=(",", ":"))
 
 
-def amounts(text: str) -> dict[str, str]:
+def parse_amounts(text: str) -> dict[str, str]:
     """Parse a flag of either form into the value of each resource. A data disk has a name like `disk (mount
     /mnt/db)`.
     """
     try:
-        return dict(map(named_amount, json.loads(text)))
+        return dict(map(parse_resource_json, json.loads(text)))
     except (ValueError, LookupError, TypeError, AttributeError):
         pairs = (part.partition(":") for part in text.split(";") if part.strip())
         return {name.strip(): "".join(value.split()) for name, _, value in pairs}
@@ -66,7 +66,7 @@ def amounts(text: str) -> dict[str, str]:
 
 def disk_paths(text: str) -> list[str]:
     """Return the paths of the data disks in a value of the flag."""
-    return list(filter(None, map(disk_path, amounts(text))))
+    return list(filter(None, map(disk_path, parse_amounts(text))))
 
 
 def disk_path(name: str) -> str:
@@ -80,11 +80,11 @@ def _offered_part(total: int) -> int:
     return total - _KEPT_FOR_THE_SYSTEM if total >= 2 * _KEPT_FOR_THE_SYSTEM else total // 2
 
 
-def _name(disk: Disk) -> str:
+def _format_disk_name(disk: Disk) -> str:
     return f"disk ({disk.type} {disk.path})"
 
 
-def _entry(name_and_role: str, value: str) -> dict[str, Any]:
+def _make_resource_json(name_and_role: str, value: str) -> dict[str, Any]:
     """Return a Mesos `Resource` as JSON data, from a name such as `cpus` or `cpus(ROLE)` and its value.
 
     The value was already validated when the inventory was read.
@@ -101,7 +101,7 @@ def _entry(name_and_role: str, value: str) -> dict[str, Any]:
     return entry | {"type": "SCALAR", "scalar": {"value": float(value) if "." in value else int(value)}}
 
 
-def named_amount(entry: Mapping[str, Any]) -> tuple[str, str]:
+def parse_resource_json(entry: Mapping[str, Any]) -> tuple[str, str]:
     """Return the name and the value of a Mesos `Resource`, in the form that `parse_amounts` uses."""
     name = entry["name"] if entry.get("role", "*") == "*" else f"{entry['name']}({entry['role']})"
     if source := entry.get("disk", {}).get("source"):

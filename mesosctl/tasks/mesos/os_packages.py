@@ -13,10 +13,10 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.distribution import MesosPackages
 from mesosctl.resources.types import File, FileReverted, Packages, Resource
 from mesosctl.tasks.common import runtime_programs
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.mesos import clusterd
 from mesosctl.tasks.packages import rpm_key
-from mesosctl.tasks.packages.apt_key import signing_key
+from mesosctl.tasks.packages.apt_key import install_signing_key
 from mesosctl.templates import render
 
 SOURCES = "/etc/apt/sources.list.d/mesos.list"
@@ -34,18 +34,18 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not facts.package_manager:
         return []
     if not isinstance(cluster.distribution, MesosPackages):
-        return [_no_repository(facts)]
+        return [_remove_repository(facts)]
 
-    source = clusterd.packages_for(cluster.distribution, facts)
+    source = clusterd.resolve_packages(cluster.distribution, facts)
     packages = Packages(
         names=source.packages,
         manager=facts.package_manager,
-        proxy=environment(cluster),
+        proxy=list_package_manager_variables(cluster),
         notify=runtime_programs.services_of(host),
     )
 
     if not source.repository:  # the host's own sources have the packages
-        return [_no_repository(facts), packages]
+        return [_remove_repository(facts), packages]
     if facts.package_manager == "apt":
         return [*_apt_repository(cluster, source.repository, source.gpg_key or ""), packages]
     return [*_rpm_repository(cluster, source.repository, source.gpg_key or ""), packages]
@@ -55,14 +55,18 @@ def _apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
     """Return the resources that add an apt repository. `key_url` is "" if it has no signing key."""
     desired: list[Resource] = []
     if "https://" in url or "https://" in key_url:
-        desired.append(Packages(names=("ca-certificates",), manager="apt", proxy=environment(cluster)))
+        desired.append(
+            Packages(names=("ca-certificates",), manager="apt", proxy=list_package_manager_variables(cluster))
+        )
 
     key_path = ""
     if key_url:
         # The name depends on the address, so that a new address fetches a new key.
         key_path = f"{KEYS}{hashlib.sha256(key_url.encode()).hexdigest()[:8]}.asc"
         revert = f"rm -f {KEYS}*.asc"
-        desired.append(signing_key(cluster, KEY_NAME, address=key_url, path=key_path, revert=revert, renews=True))
+        desired.append(
+            install_signing_key(cluster, KEY_NAME, address=key_url, path=key_path, revert=revert, renews=True)
+        )
 
     content = render(SOURCES, address=url, gpg_key=key_path)
     return [*desired, File(path=SOURCES, content=content, notify=("apt-lists",))]
@@ -73,10 +77,10 @@ def _rpm_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
     repository = File(path=REPO, content=render(REPO, address=url, gpg_key=key_url))
     if not key_url:
         return [repository]
-    return [repository, rpm_key.renewal(cluster, KEY_NAME, address=key_url)]
+    return [repository, rpm_key.renew_signing_key(cluster, KEY_NAME, address=key_url)]
 
 
-def _no_repository(facts: Facts) -> Resource:
+def _remove_repository(facts: Facts) -> Resource:
     """Return the resource that removes the repository file, if mesosctl has written one."""
     if facts.package_manager == "apt":
         return FileReverted(path=SOURCES, notify=("apt-lists",))

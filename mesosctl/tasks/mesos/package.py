@@ -22,11 +22,11 @@ from mesosctl.model.distribution import Bundle, Clusterd, MesosTarball
 from mesosctl.resources.file_command import FileCommand
 from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
 from mesosctl.tasks.common import runtime_programs
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.mesos import clusterd, link_scripts, os_packages, sbin, start_scripts
-from mesosctl.tasks.mesos.python import platform_of, python_of, runs_bundled, runs_mesos
-from mesosctl.tasks.mesos.tarball import APACHE, runtime_of
-from mesosctl.tasks.zookeeper.package import archive_file
+from mesosctl.tasks.mesos.python import choose_python, platform_of, runs_bundled, runs_mesos
+from mesosctl.tasks.mesos.tarball import APACHE, detect_runtime
+from mesosctl.tasks.zookeeper.package import locate_tarball
 from mesosctl.templates.filters import sh
 
 TITLE = "Mesos' programs"
@@ -72,11 +72,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not runs_mesos(host):
         return []
     return [
-        _linker_path(cluster),
+        _linker_configuration(cluster),
         *_prerequisites(cluster, host, facts),
         *os_packages.resources(cluster, host, facts),
-        *_releases(cluster, host, facts),
-        *links(cluster, host, facts),
+        *_install_releases(cluster, host, facts),
+        *link_programs(cluster, host, facts),
     ]
 
 
@@ -88,10 +88,10 @@ def bundled_release(cluster: Cluster) -> str:
 def _has_apache_programs(cluster: Cluster) -> bool:
     """Return whether masters and agents are Apache Mesos, as opposed to the bundled runtime."""
     source = cluster.distribution
-    return runtime_of(cluster, source) == APACHE if isinstance(source, MesosTarball) else source != "bundled"
+    return detect_runtime(cluster, source) == APACHE if isinstance(source, MesosTarball) else source != "bundled"
 
 
-def _linker_path(cluster: Cluster) -> Resource:
+def _linker_configuration(cluster: Cluster) -> Resource:
     if isinstance(cluster.distribution, MesosTarball):
         return File(path=LINKER, content=f"{cluster.mesos.prefix}/lib\n")
     return FileReverted(path=LINKER)
@@ -101,23 +101,25 @@ def _prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packa
     """Yield the OS packages that the programs need: Python, libraries and openssl."""
     if not facts.package_manager:
         return
-    python = python_of(facts) if runs_bundled(cluster, host, facts) else None
+    python = choose_python(facts) if runs_bundled(cluster, host, facts) else None
     if python and python.package:
-        yield _of_system(cluster, facts, python.package)
+        yield _install_os_packages(cluster, facts, python.package)
 
     source = cluster.distribution
-    if isinstance(source, MesosTarball) and runtime_of(cluster, source) == APACHE:
+    if isinstance(source, MesosTarball) and detect_runtime(cluster, source) == APACHE:
         if libraries := LIBRARIES.get(facts.package_manager):
-            yield _of_system(cluster, facts, *libraries)
+            yield _install_os_packages(cluster, facts, *libraries)
     elif isinstance(source, Clusterd):
-        yield _of_system(cluster, facts, *LIBRARIES[facts.package_manager], *clusterd.libraries(facts))
+        yield _install_os_packages(
+            cluster, facts, *LIBRARIES[facts.package_manager], *clusterd.list_extra_libraries(facts)
+        )
 
     # Scripts on the host need openssl to query the host's own programs over TLS.
     if cluster.secure or cluster.mesos.tls:
-        yield _of_system(cluster, facts, "openssl")
+        yield _install_os_packages(cluster, facts, "openssl")
 
 
-def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that unpack a host's releases and point the symlinks to them.
 
     With the bundled runtime there is one release. With another distribution, a host may get the bundled release in
@@ -127,23 +129,25 @@ def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
     bundled = cluster.bundles.get(platform) if platform else None
     if source == "bundled":
-        return _compiled_release(bundled, CURRENT, services) if bundled else []
+        return _install_bundled_release(bundled, CURRENT, services) if bundled else []
 
     programs = (runtime_programs.MARATHON, runtime_programs.INGRESS)
     bundled_services = tuple(program.service for program in programs if host.has(program.role))
-    for_marathon = _compiled_release(bundled, MARATHON_RELEASE, bundled_services) if bundled else []
+    for_marathon = _install_bundled_release(bundled, MARATHON_RELEASE, bundled_services) if bundled else []
     if isinstance(source, MesosTarball):
-        tarball = Bundle(archive_file(cluster, source.file), source.sha256, source.version)
-        return [*_release(tarball, CURRENT, services), *for_marathon]
+        tarball = Bundle(locate_tarball(cluster, source.file), source.sha256, source.version)
+        return [*_install_release(tarball, CURRENT, services), *for_marathon]
     return [FileReverted(path=CURRENT, notify=services), *for_marathon]
 
 
-def _of_system(cluster: Cluster, facts: Facts, *names: str) -> Packages:
+def _install_os_packages(cluster: Cluster, facts: Facts, *names: str) -> Packages:
     """Return the resource that installs packages from the repositories that the host already has."""
-    return Packages(names=names, manager=facts.package_manager, proxy=environment(cluster), may_go_early=True)
+    return Packages(
+        names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster), may_go_early=True
+    )
 
 
-def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def link_programs(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that link the files of the releases in use into the prefix and into Marathon's home."""
     if not runs_mesos(host):
         return []
@@ -151,36 +155,41 @@ def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     source, prefix = cluster.distribution, cluster.mesos.prefix
     is_unpacked = source == "bundled" or isinstance(source, MesosTarball)
     is_apache = _has_apache_programs(cluster)
-    programs = _links(MESOS, prefix, is_unpacked=is_unpacked, must_exist=is_unpacked, is_apache=is_apache)
+    programs = _link_release_part(MESOS, prefix, is_unpacked=is_unpacked, must_exist=is_unpacked, is_apache=is_apache)
 
     desired: list[Resource]
     if is_apache:
-        desired = [programs, sbin.linked(prefix), _libraries(prefix), *start_scripts.installed(prefix)]
+        desired = [
+            programs,
+            sbin.link_programs(prefix),
+            _supply_libraries(prefix),
+            *start_scripts.install_scripts(prefix),
+        ]
     else:
         # First remove the start scripts that mesosctl installs for Apache Mesos, which would be in the way of the
         # links.
-        desired = [*start_scripts.undone(prefix), programs]
+        desired = [*start_scripts.revert_scripts(prefix), programs]
 
     if not host.has(Role.MARATHON):
         return desired
 
     home = cluster.marathon.home
     if is_apache and runs_bundled(cluster, host, facts):
-        return [*desired, _links(MARATHON_ALONE, home, is_unpacked=True, must_exist=True)]
-    return [*desired, _links(MARATHON, home, is_unpacked=is_unpacked, must_exist=source == "bundled")]
+        return [*desired, _link_release_part(MARATHON_ALONE, home, is_unpacked=True, must_exist=True)]
+    return [*desired, _link_release_part(MARATHON, home, is_unpacked=is_unpacked, must_exist=source == "bundled")]
 
 
-def _compiled_release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
+def _install_bundled_release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
     """Return the resources for a release of the bundled runtime, which the host also compiles to bytecode.
 
     The host compiles it while it waits for the later stages of the run. Uploading bytecode instead would make the
     release depend on the Python of the machine that runs mesosctl.
     """
     precompile = f"lib/mesosctl/bin/python3 -I -m mesosctl.runtime.precompile {' '.join(services)}"
-    return _release(bundle, link, services, warm_up=precompile)
+    return _install_release(bundle, link, services, warm_up=precompile)
 
 
-def _release(bundle: Bundle, link: str, services: tuple[str, ...], warm_up: str = "") -> list[Resource]:
+def _install_release(bundle: Bundle, link: str, services: tuple[str, ...], warm_up: str = "") -> list[Resource]:
     """Return the resources that unpack a release and point `link` to it. `services` restart when the link changes."""
     return [
         Archive(source=bundle.path, sha256=bundle.sha256, path=f"{HOME}/{bundle.name}", warm_up=warm_up),
@@ -189,7 +198,9 @@ def _release(bundle: Bundle, link: str, services: tuple[str, ...], warm_up: str 
 
 
 @functools.lru_cache(maxsize=8)
-def _links(part: ReleasePart, prefix: str, *, is_unpacked: bool, must_exist: bool, is_apache: bool = False) -> Command:
+def _link_release_part(
+    part: ReleasePart, prefix: str, *, is_unpacked: bool, must_exist: bool, is_apache: bool = False
+) -> Command:
     """Return the resource that keeps the links in `prefix` in step with the files of one part of a release.
 
     `is_unpacked` means that mesosctl has unpacked the release itself, so it also removes the links on revert. With
@@ -206,14 +217,14 @@ def _links(part: ReleasePart, prefix: str, *, is_unpacked: bool, must_exist: boo
     remove = link_scripts.PLACED + link_scripts.REMOVE
     refresh = link_scripts.REFRESH if is_apache else ""
     return FileCommand(
-        name=_name(part, prefix),
+        name=_format_resource_name(part, prefix),
         check=check.format_map(values),
         apply=(link_scripts.WANTED + remove + link_scripts.PLACE + refresh).format_map(values),
         revert=(remove + refresh).format_map(values) if is_unpacked else "",
     )
 
 
-def _libraries(prefix: str) -> Command:
+def _supply_libraries(prefix: str) -> Command:
     """Return the resource that ensures that Apache Mesos finds its shared libraries, before any service is started.
 
     It links those that the release brings and the system lacks. If some are still missing, it fails with all their
@@ -238,12 +249,12 @@ def all_links(part: ReleasePart, folder: str) -> Command:
     place = {"source": part.source, "prefix": sh(folder), "folders": part.folders}
     placed = link_scripts.PLACED.format(**place)
     return Command(
-        name=_name(part, folder),
+        name=_format_resource_name(part, folder),
         check=f'{placed}[ -n "$(placed)" ]',
         apply="false",
         revert=placed + link_scripts.REMOVE.format(**place) + (link_scripts.REFRESH if part is MESOS else ""),
     )
 
 
-def _name(part: ReleasePart, folder: str) -> str:
+def _format_resource_name(part: ReleasePart, folder: str) -> str:
     return f"programs of {part.source} in {folder}"

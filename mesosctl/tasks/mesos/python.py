@@ -15,7 +15,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosKind, MesosTarball, Platform
 from mesosctl.tasks.common import runtime_programs
-from mesosctl.tasks.mesos.tarball import BUNDLED, runtime_of
+from mesosctl.tasks.mesos.tarball import BUNDLED, detect_runtime
 
 OLDEST = (3, 11)
 """The oldest Python version that the runtime supports."""
@@ -50,7 +50,7 @@ def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
     source = cluster.distribution
     if source == "bundled":
         return runs_mesos(host)
-    if isinstance(source, MesosTarball) and runtime_of(cluster, source) == BUNDLED:
+    if isinstance(source, MesosTarball) and detect_runtime(cluster, source) == BUNDLED:
         return False
     return bool(host.roles & {Role.MARATHON, Role.INGRESS}) and not has_own_marathon(cluster, host, facts)
 
@@ -61,26 +61,26 @@ def has_own_marathon(cluster: Cluster, host: Host, facts: Facts) -> bool:
     return may_have_one and bool(facts.mesos.present.get("marathon"))
 
 
-def python_of(facts: Facts) -> Python | None:
+def choose_python(facts: Facts) -> Python | None:
     """Return the interpreter for the runtime, or None if the host has no suitable one and its OS has no such package.
 
     The first installed interpreter that is new enough is preferred.
     """
-    packaged = _packaged(facts)
-    for python in _present(facts):
-        if _has_choice(facts) and (name := python.path.removeprefix("/usr/bin/")) in RHEL_PACKAGES:
+    packaged = _find_packaged_python(facts)
+    for python in _list_usable_pythons(facts):
+        if _is_rhel_8_or_9(facts) and (name := python.path.removeprefix("/usr/bin/")) in RHEL_PACKAGES:
             return python._replace(package=name)
         return packaged if packaged and python.path == packaged.path else python
     return packaged
 
 
-def advice(facts: Facts) -> tuple[str, str] | None:
+def find_python_warning(facts: Facts) -> tuple[str, str] | None:
     """Return (problem, fix) if the runtime's Python on a host is retired or a pre-release. Otherwise return None."""
-    python = python_of(facts)
+    python = choose_python(facts)
     version = dict(facts.pythons).get(python.path, "") if python else ""
     next_step = "then run mesosctl bootstrap, which moves the runtime to it"
 
-    is_rhel_python_311 = python and python.package == "python3.11" and _has_choice(facts)
+    is_rhel_python_311 = python and python.package == "python3.11" and _is_rhel_8_or_9(facts)
     if version and is_rhel_python_311:
         return f"{version} no longer gets security fixes from Red Hat", f"dnf install python3.12, {next_step}"
     if re.search(r"\d(a|b|rc)\d", version):
@@ -90,7 +90,7 @@ def advice(facts: Facts) -> tuple[str, str] | None:
 
 def platform_of(host: Host, facts: Facts) -> Platform | None:
     """Return the platform for which a host's runtime is packed, or None if it needs no runtime or has no Python."""
-    python = python_of(facts)
+    python = choose_python(facts)
     if not python or not runs_mesos(host):
         return None
     return Platform(
@@ -98,7 +98,7 @@ def platform_of(host: Host, facts: Facts) -> Platform | None:
     )
 
 
-def _present(facts: Facts) -> Iterator[Python]:
+def _list_usable_pythons(facts: Facts) -> Iterator[Python]:
     """Yield the host's installed interpreters that are new enough."""
     for path, version in facts.pythons:
         match = re.match(r"(\d+)\.(\d+)", version)
@@ -106,17 +106,17 @@ def _present(facts: Facts) -> Iterator[Python]:
             yield Python(path, number)
 
 
-def _has_choice(facts: Facts) -> bool:
+def _is_rhel_8_or_9(facts: Facts) -> bool:
     """Return whether the system is RHEL 8 or 9 or a derivative, which offers the `RHEL_PACKAGES`."""
     return facts.family == "redhat" and facts.os_version.partition(".")[0] in map(str, PYTHON_312_SINCE)
 
 
-def _packaged(facts: Facts) -> Python | None:
+def _find_packaged_python(facts: Facts) -> Python | None:
     """Return the Python that the host's operating system offers as a package, or None if no suitable one is known."""
     major, _, minor = facts.os_version.partition(".")
     release = int(major or 0)
 
-    if _has_choice(facts):
+    if _is_rhel_8_or_9(facts):
         # An old minor release of RHEL may be pinned to its own repositories, which lack python3.12.
         is_old = minor.isdigit() and int(minor) < PYTHON_312_SINCE[release]
         package = facts.offered_python or ("python3.11" if is_old else "python3.12")

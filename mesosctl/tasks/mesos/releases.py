@@ -51,10 +51,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """
     if host.has(Role.MARATHON) or not runs_mesos(host):
         return []
-    return [outdated()]
+    return [remove_outdated_releases()]
 
 
-def outdated() -> Command:
+def remove_outdated_releases() -> Command:
     """Return the resource that removes each release that is neither in use nor kept for a rollback."""
     return Command(
         name=f"removal of outdated releases in {HOME}",

@@ -12,17 +12,17 @@ from mesosctl.templates.filters import sh
 
 _EACH = "for name in mesos-master mesos-agent; do path={prefix}/sbin/$name program={prefix}/bin/$name\n{body}\ndone"
 """A shell loop that runs `{body}` for both programs, with `$path` in `sbin` and `$program` in `bin`."""
-_LACKS = '[ ! -e "$path" ] && [ -e "$program" ]'
-_OURS = '[ -L "$path" ] && recorded "linked $path"'
+_NEEDS_LINK = '[ ! -e "$path" ] && [ -e "$program" ]'
+_IS_OUR_LINK = '[ -L "$path" ] && recorded "linked $path"'
 
 
-def linked(prefix: str) -> Command:
+def link_programs(prefix: str) -> Command:
     """Return the resource that creates a link in `sbin` for each program that is only in `bin`."""
     link = 'parents "$path" && record "linked $path" && ln -sfn "../bin/$name" "$path" || exit 1'
     return Command(
-        name=_name(prefix),
-        check=_each(prefix, f"if {_LACKS}; then exit 1; fi"),
-        apply=_each(prefix, f"if {_LACKS}; then {link}; fi"),
+        name=_format_resource_name(prefix),
+        check=_loop_over_programs(prefix, f"if {_NEEDS_LINK}; then exit 1; fi"),
+        apply=_loop_over_programs(prefix, f"if {_NEEDS_LINK}; then {link}; fi"),
     )
 
 
@@ -30,16 +30,16 @@ def all_links(prefix: str) -> Command:
     """Return a resource that stands for the links that `link_programs` has created. It is only for removing them."""
     remove = 'rm "$path" && forget - "linked $path" && ascend - "$path" || exit 1'
     return Command(
-        name=_name(prefix),
-        check=_each(prefix, f"if {_OURS}; then exit 0; fi") + "; false",
+        name=_format_resource_name(prefix),
+        check=_loop_over_programs(prefix, f"if {_IS_OUR_LINK}; then exit 0; fi") + "; false",
         apply="false",
-        revert=_each(prefix, f"if {_OURS}; then {remove}; fi"),
+        revert=_loop_over_programs(prefix, f"if {_IS_OUR_LINK}; then {remove}; fi"),
     )
 
 
-def _each(prefix: str, body: str) -> str:
+def _loop_over_programs(prefix: str, body: str) -> str:
     return _EACH.format(prefix=sh(prefix), body=body)
 
 
-def _name(prefix: str) -> str:
+def _format_resource_name(prefix: str) -> str:
     return f"programs of {prefix}/bin in {prefix}/sbin"

@@ -63,10 +63,10 @@ def files(cluster: Cluster, host: Host) -> dict[str, str]:
     authentication = cluster.mesos.authentication
     if authentication:
         if host.has(Role.MASTER):
-            contents |= _of_master(cluster, authentication)
+            contents |= _build_master_files(cluster, authentication)
         if host.has(Role.AGENT):
-            contents |= _of_agent(cluster, authentication, host)
-        if host.roles & {Role.MASTER, Role.AGENT} and (rules := acls.content(cluster)):
+            contents |= _build_agent_files(cluster, authentication, host)
+        if host.roles & {Role.MASTER, Role.AGENT} and (rules := acls.render_acls(cluster)):
             contents["acls.json"] = rules
 
     if host.certificate and host.key:
@@ -80,13 +80,13 @@ def files(cluster: Cluster, host: Host) -> dict[str, str]:
     return contents
 
 
-def _of_master(cluster: Cluster, authentication: Authentication) -> dict[str, str]:
+def _build_master_files(cluster: Cluster, authentication: Authentication) -> dict[str, str]:
     """Return a master's file of credentials and, if the cluster uses login files, the file `SEEDS`."""
-    credentials, vault = {**_operators(authentication), **authentication.credentials}, cluster.vault
-    if logins.agents_have_own(cluster):
+    credentials, vault = {**_select_operator_credentials(authentication), **authentication.credentials}, cluster.vault
+    if logins.agents_have_own_credentials(cluster):
         # The shared agent credential goes into the login file instead, from which it can be removed without a restart.
         del credentials[AGENT]
-    contents = {"credentials": _several(cluster, credentials)}
+    contents = {"credentials": _format_credentials_file(cluster, credentials)}
 
     if vault and logins.are_used(cluster):
         generations = [
@@ -96,16 +96,16 @@ def _of_master(cluster: Cluster, authentication: Authentication) -> dict[str, st
     return contents
 
 
-def _of_agent(cluster: Cluster, authentication: Authentication, host: Host) -> dict[str, str]:
+def _build_agent_files(cluster: Cluster, authentication: Authentication, host: Host) -> dict[str, str]:
     """Return an agent's files: `credential`, with which it registers, and `http_credentials`, which its API accepts."""
     principal, contents = agent_principal(host.name), {}
-    passwords = cluster.vault.derived_passwords(principal) if cluster.vault and logins.are_used(cluster) else ()
+    passwords = cluster.vault.derive_passwords(principal) if cluster.vault and logins.are_used(cluster) else ()
 
-    if logins.agents_have_own(cluster) and host.name not in cluster.shared_login.agents:
+    if logins.agents_have_own_credentials(cluster) and host.name not in cluster.shared_login.agents:
         contents["credential"] = json.dumps({"principal": principal, "secret": passwords[0]})
     elif authentication.agents:
         contents["credential"] = json.dumps(
-            _one(authentication.agents, authentication.credentials[authentication.agents])
+            _make_credential_entry(authentication.agents, authentication.credentials[authentication.agents])
         )
 
     if authentication.operators != "none":
@@ -113,14 +113,14 @@ def _of_agent(cluster: Cluster, authentication: Authentication, host: Host) -> d
         # the metrics of no other host.
         metrics_credentials = [{"principal": METRICS, "secret": password} for password in passwords]
         contents["http_credentials"] = (
-            _listing(metrics_credentials)
+            _dump_credentials(metrics_credentials)
             if metrics_credentials
-            else _several(cluster, logins.admins_of_agents(cluster))
+            else _format_credentials_file(cluster, logins.admins_of_agents(cluster))
         )
     return contents
 
 
-def _operators(authentication: Authentication) -> Mapping[str, Secret]:
+def _select_operator_credentials(authentication: Authentication) -> Mapping[str, Secret]:
     """Return the credentials of people and other frameworks: all except those of the agents and of Marathon."""
     program_principals = (authentication.agents, authentication.marathon)
     return {
@@ -130,41 +130,41 @@ def _operators(authentication: Authentication) -> Mapping[str, Secret]:
     }
 
 
-def operator(cluster: Cluster) -> tuple[str, Secret] | None:
+def find_operator_credential(cluster: Cluster) -> tuple[str, Secret] | None:
     """Return (principal, secret) of the first credential that is meant for people and tools, or None."""
     authentication = cluster.mesos.authentication
-    return next(iter(_operators(authentication).items()), None) if authentication else None
+    return next(iter(_select_operator_credentials(authentication).items()), None) if authentication else None
 
 
-def _several(cluster: Cluster, credentials: Mapping[str, Secret]) -> str:
+def _format_credentials_file(cluster: Cluster, credentials: Mapping[str, Secret]) -> str:
     """Return the content of a file of credentials.
 
     During a rotation, each generated principal is listed with both its old and its new password. Apache Mesos would
     accept only the last entry of a principal, so it gets only the password in use.
     """
     vault = cluster.vault if cluster.can(Capability.TWO_PASSWORDS) else None
-    entries = [_one(*credential) for credential in credentials.items()]
+    entries = [_make_credential_entry(*credential) for credential in credentials.items()]
     for generation in vault.generations[1:] if vault else ():
         # The order is fixed, so that a vault that was recovered from the masters gives the same file.
         others = ((name, generation.passwords[name]) for name in (OPERATOR, AGENT, MARATHON))
         entries += [{"principal": name, "secret": password} for name, password in others if name in credentials]
-    return _listing(entries)
+    return _dump_credentials(entries)
 
 
-def _listing(credentials: list[dict[str, str]]) -> str:
+def _dump_credentials(credentials: list[dict[str, str]]) -> str:
     return json.dumps({"credentials": credentials}, indent=2) + "\n"
 
 
-def _one(principal: str, secret: Secret) -> dict[str, str]:
+def _make_credential_entry(principal: str, secret: Secret) -> dict[str, str]:
     return {"principal": principal, "secret": secret.reveal()}
 
 
 def master_flags(cluster: Cluster, directory: str) -> dict[str, str]:
     """Return the security flags and TLS variables of masters. `directory` is where their files are."""
     authentication = cluster.mesos.authentication
-    flags = variables(cluster, directory)
+    flags = tls_variables(cluster, directory)
     if authentication:
-        flags |= {"credentials": f"file://{directory}/credentials", **_common(cluster, authentication, directory)}
+        flags |= {"credentials": f"file://{directory}/credentials", **_common_flags(cluster, authentication, directory)}
         flags |= logins.flags(cluster, Role.MASTER)
         if authentication.agents:
             flags["authenticate_agents"] = "true"
@@ -174,15 +174,15 @@ def master_flags(cluster: Cluster, directory: str) -> dict[str, str]:
                 "authenticate_http_frameworks": "true",
                 "http_framework_authenticators": "basic",
             }
-    return _asked(cluster, flags)
+    return _adjust_to_security_phase(cluster, flags)
 
 
 def agent_flags(cluster: Cluster, directory: str) -> dict[str, str]:
     """Return the security flags and TLS variables of agents. `directory` is where their files are."""
     authentication = cluster.mesos.authentication
-    flags = variables(cluster, directory)
+    flags = tls_variables(cluster, directory)
     if authentication:
-        flags |= _common(cluster, authentication, directory) | logins.flags(cluster, Role.AGENT)
+        flags |= _common_flags(cluster, authentication, directory) | logins.flags(cluster, Role.AGENT)
         if authentication.agents:
             flags["credential"] = f"file://{directory}/credential"
         if authentication.operators != "none":
@@ -190,10 +190,10 @@ def agent_flags(cluster: Cluster, directory: str) -> dict[str, str]:
             flags["jwt_secret_key"] = f"file://{directory}/{EXECUTOR_KEY}"
             if cluster.secure:
                 flags["authenticate_http_executors"] = "true"
-    return _asked(cluster, flags)
+    return _adjust_to_security_phase(cluster, flags)
 
 
-def _asked(cluster: Cluster, flags: dict[str, str]) -> dict[str, str]:
+def _adjust_to_security_phase(cluster: Cluster, flags: dict[str, str]) -> dict[str, str]:
     """Return `flags`, adjusted to how far the cluster has been secured.
 
     While the cluster is being secured, the `authenticate_*` flags are dropped, so that credentials are accepted but not
@@ -204,9 +204,9 @@ def _asked(cluster: Cluster, flags: dict[str, str]) -> dict[str, str]:
     return {flag: value for flag, value in flags.items() if not flag.startswith("authenticate_")}
 
 
-def _common(cluster: Cluster, authentication: Authentication, directory: str) -> dict[str, str]:
+def _common_flags(cluster: Cluster, authentication: Authentication, directory: str) -> dict[str, str]:
     """Return the flags for ACLs and HTTP authentication, which masters and agents share."""
-    flags = {"acls": f"file://{directory}/acls.json"} if acls.content(cluster) else {}
+    flags = {"acls": f"file://{directory}/acls.json"} if acls.render_acls(cluster) else {}
     if authentication.operators != "none":
         flags["authenticate_http_readwrite"] = "true"
     if authentication.operators == "all":
@@ -214,7 +214,7 @@ def _common(cluster: Cluster, authentication: Authentication, directory: str) ->
     return flags
 
 
-def variables(cluster: Cluster, directory: str) -> dict[str, str]:
+def tls_variables(cluster: Cluster, directory: str) -> dict[str, str]:
     """Return the environment variables that turn on TLS for masters, agents and Marathon; none if TLS is off."""
     tls = cluster.mesos.tls
     if not tls:
@@ -226,7 +226,7 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
         "LIBPROCESS_SSL_KEY_FILE": f"{directory}/key.pem",
         **({DOWNGRADE: "true"} if cluster.moving else {}),
         **({"LIBPROCESS_SSL_CIPHERS": CIPHERS} if not cluster.can(Capability.TLS_WITHOUT_SETUP) else {}),
-        **(zookeeper_tls.client_variables(cluster) if cluster.can(Capability.ZOOKEEPER_TLS) else {}),
+        **(zookeeper_tls.build_client_variables(cluster) if cluster.can(Capability.ZOOKEEPER_TLS) else {}),
     }
 
     if logins.are_used(cluster):

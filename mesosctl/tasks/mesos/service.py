@@ -24,9 +24,9 @@ from mesosctl.model.distribution import Capability
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
 from mesosctl.tasks.common import configuration_directory, endpoint
-from mesosctl.tasks.common.local_http import basic, get
+from mesosctl.tasks.common.local_http import make_basic_auth_command, make_request_command
 from mesosctl.tasks.mesos import clusterd, logins
-from mesosctl.tasks.mesos.configuration import PROGRAMS, programs_of
+from mesosctl.tasks.mesos.configuration import PROGRAMS, list_mesos_programs
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.mesos.security import DOWNGRADE
 from mesosctl.templates import render
@@ -67,12 +67,12 @@ class MesosUnit(NamedTuple):
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the unit files or init scripts for a host's master and agent, and remove those of roles that it lacks."""
-    programs = programs_of(host)
+    programs = list_mesos_programs(host)
 
     removals: list[Resource] = []
     for program in PROGRAMS.values():
         if program not in programs:
-            removals += _retired(program, facts)
+            removals += _remove_service(program, facts)
 
     if facts.init != "systemd":
         return [*removals, *(_init_script(cluster, host, facts, program) for program in programs)]
@@ -96,7 +96,7 @@ def _launcher(cluster: Cluster, programs: tuple[str, ...]) -> Resource:
 
 def _unit_file(cluster: Cluster, host: Host, facts: Facts, program: str) -> File:
     path = _unit_path(program, facts)
-    return File(path=path, content=render(path, _unit(cluster, host, program)), notify=(program,))
+    return File(path=path, content=render(path, _make_unit_values(cluster, host, program)), notify=(program,))
 
 
 def _init_script(cluster: Cluster, host: Host, facts: Facts, program: str) -> File:
@@ -105,8 +105,8 @@ def _init_script(cluster: Cluster, host: Host, facts: Facts, program: str) -> Fi
         program=program,
         prefix=cluster.mesos.prefix,
         log_dir=cluster.mesos.log_dir,
-        control_group=clusterd.control_group(cluster, host),
-        controllers=clusterd.controllers(cluster, host),
+        control_group=clusterd.get_cgroup_path(cluster, host),
+        controllers=clusterd.format_cgroup_controllers(cluster, host),
         stops_tasks=_stops_tasks(cluster, host),
         stop_tasks_seconds=STOP_TASKS_SECONDS,
     )
@@ -114,7 +114,7 @@ def _init_script(cluster: Cluster, host: Host, facts: Facts, program: str) -> Fi
 
 
 def _stops_tasks(cluster: Cluster, host: Host) -> bool:
-    return AGENT in programs_of(host) and cluster.can(Capability.HOST_SHUTDOWN)
+    return AGENT in list_mesos_programs(host) and cluster.can(Capability.HOST_SHUTDOWN)
 
 
 def _shutdown_files(cluster: Cluster, host: Host) -> list[Resource]:
@@ -137,12 +137,14 @@ def _shutdown_files(cluster: Cluster, host: Host) -> list[Resource]:
         script=STOP_TASKS,
         seconds=STOP_TASKS_SECONDS,
         nofile=cluster.limits.nofile,
-        directories=_unit(cluster, host, AGENT).directories,  # they stay mounted until the tasks have stopped
+        directories=_make_unit_values(
+            cluster, host, AGENT
+        ).directories,  # they stay mounted until the tasks have stopped
     )
     return [File(path=STOP_TASKS, content=script, mode="0755"), File(path=TASKS_UNIT, content=unit, notify=(AGENT,))]
 
 
-def _unit(cluster: Cluster, host: Host, program: str) -> MesosUnit:
+def _make_unit_values(cluster: Cluster, host: Host, program: str) -> MesosUnit:
     mesos, agent = cluster.mesos, cluster.agent(host)
     work_dir, disks = (mesos.master.work_dir, ()) if program == MASTER else (agent.work_dir, agent.disks)
     directories = (work_dir, mesos.log_dir, mesos.prefix, *(disk.path for disk in disks))
@@ -152,8 +154,8 @@ def _unit(cluster: Cluster, host: Host, program: str) -> MesosUnit:
         nofile=cluster.limits.nofile,
         directories=tuple(dict.fromkeys(directories)),
         mount_points=tuple(disk.path for disk in disks if disk.type is DiskType.MOUNT),
-        control_group=clusterd.control_group(cluster, host),
-        controllers=clusterd.controllers(cluster, host),
+        control_group=clusterd.get_cgroup_path(cluster, host),
+        controllers=clusterd.format_cgroup_controllers(cluster, host),
         stops_tasks=_stops_tasks(cluster, host),
     )
 
@@ -162,7 +164,7 @@ def _unit_path(program: str, facts: Facts) -> str:
     return f"/etc/systemd/system/{program}.service" if facts.init == "systemd" else f"/etc/init.d/{program}"
 
 
-def _retired(program: str, facts: Facts) -> list[Resource]:
+def _remove_service(program: str, facts: Facts) -> list[Resource]:
     """Return the resources that remove a program's service from a host without that role. Its data are kept."""
     removals: list[Resource] = [
         ServiceRemoved(name=program, manager=facts.init),
@@ -183,12 +185,12 @@ def task_functions(facts: Facts) -> str:
     return f"manager={facts.init} work_dir={sh(''.join(work_dir(facts.mesos.agent)))}\n{script}"
 
 
-def master(cluster: Cluster, host: Host, facts: Facts) -> Service:
+def master_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
     """Return the resource for a master's service. It is ready as soon as the master knows which master leads.
 
     The resource starts a stopped service only if it replaces a master that mesosctl did not start (a "stranger").
     """
-    member = standing(cluster, host)
+    member = build_leadership_query(cluster, host)
     return Service(
         name=MASTER,
         manager=facts.init,
@@ -201,35 +203,35 @@ def master(cluster: Cluster, host: Host, facts: Facts) -> Service:
     )
 
 
-def agent(cluster: Cluster, host: Host, facts: Facts) -> Service:
+def agent_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
     """Return the resource for an agent's service. It is ready when the agent has registered with the leading master."""
     return Service(
         name=AGENT,
         manager=facts.init,
         start=AGENT in facts.mesos.strangers,
-        ready=registered(cluster, host),
+        ready=build_registration_check(cluster, host),
         ready_timeout=READY_TIMEOUT,
         port=cluster.mesos.agent.port,
-        needs=_no_master(cluster),
+        needs=_build_no_master_check(cluster),
         log=log_file(cluster, AGENT),
     )
 
 
-def registered(cluster: Cluster, host: Host) -> str:
+def build_registration_check(cluster: Cluster, host: Host) -> str:
     """Return a shell command that succeeds once the host's agent is registered with the leading master.
 
     An Apache Mesos agent reports that it is registered as soon as it has found a master, even if that master refuses
     it. So the command also asks the masters. It skips this if the cluster uses login files: the host then has no
     credential for the masters, and its agent is the bundled one, whose report is reliable.
     """
-    agent_check = f"""{agent_metrics(cluster, host)} | grep -q '"slave/registered":1'"""
+    agent_check = f"""{build_agent_metrics_query(cluster, host)} | grep -q '"slave/registered":1'"""
     if logins.are_used(cluster):
         return agent_check
-    return f"{agent_check} && {_listed(cluster, cluster.agent(host).work_dir)}"
+    return f"{agent_check} && {_build_masters_check(cluster, cluster.agent(host).work_dir)}"
 
 
 @once_per_cluster
-def _listed(cluster: Cluster, work_dir: str) -> str:
+def _build_masters_check(cluster: Cluster, work_dir: str) -> str:
     """Return a shell command for an agent's host that succeeds if the leading master is connected to that agent.
 
     The command reads the agent's id from `work_dir`, and asks each master about that agent only, because the list of
@@ -242,7 +244,7 @@ def _listed(cluster: Cluster, work_dir: str) -> str:
     agent_credentials = {"http_credentials": flags.get("http_credentials", "")}
 
     queries = [
-        _get(
+        _build_get_command(
             {**master_flags(cluster, master), **agent_credentials}, f"/slaves?slave_id='{agent_id}'", "http_credentials"
         )
         for master in cluster.with_role(Role.MASTER)
@@ -252,7 +254,7 @@ def _listed(cluster: Cluster, work_dir: str) -> str:
 
 
 @once_per_cluster
-def _no_master(cluster: Cluster) -> str:
+def _build_no_master_check(cluster: Cluster) -> str:
     """Return the shell command for `Service.needs`, which explains why an agent cannot register.
 
     It prints nothing if any master knows a leader. Otherwise it prints the reason, and exits with 75 ("keep waiting")
@@ -261,7 +263,7 @@ def _no_master(cluster: Cluster) -> str:
     """
     hosts = cluster.with_role(Role.MASTER)
     masters = [master_flags(cluster, host) for host in hosts]
-    lines = [f"case $({_get(flags, '/redirect')}) in *[Ll]ocation:*) exit ;; esac" for flags in masters]
+    lines = [f"case $({_build_get_command(flags, '/redirect')}) in *[Ll]ocation:*) exit ;; esac" for flags in masters]
 
     ports = " ".join(sh(f"/dev/tcp/{flags.get('ip', flags['hostname'])}/{flags['port']}") for flags in masters)
     accepts = """timeout 10 bash -c 'exec 3<>"$0"' "$_port" 2>/dev/null"""
@@ -284,81 +286,81 @@ def work_dir(program: Configured | None) -> tuple[str, ...]:
     return (path,) if path else ()
 
 
-def standing(cluster: Cluster, host: Host) -> str:
+def build_leadership_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints `leader` or `follower` for the host's master, or nothing if it knows no
     leader.
 
     The command looks at where `/redirect` points, which is always the leader.
     """
     flags = master_flags(cluster, host)
-    own = re.escape(_advertised(flags))
+    own = re.escape(_advertised_endpoint(flags))
 
     # The redirect includes the scheme if the leader's differs from this master's.
     location = r"^[Ll]ocation: \(https*:\)*//"
     say_leader = rf"s|{location}{own}\(/.*\)*$|leader|p;t"
     say_follower = f"s|{location}.*|follower|p"
-    return f"{_get(flags, '/redirect', 'credentials')} | sed -n -e {sh(say_leader)} -e {sh(say_follower)}"
+    return f"{_build_get_command(flags, '/redirect', 'credentials')} | sed -n -e {sh(say_leader)} -e {sh(say_follower)}"
 
 
-def leader(cluster: Cluster, host: Host) -> str:
+def build_leader_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints HOST:PORT of the master that the host's master regards as the leader."""
     location = sh(r"s|^[Ll]ocation: [a-z:]*//||p")
-    return f"{_get(master_flags(cluster, host), '/redirect', 'credentials')} | sed -n {location}"
+    return f"{_build_get_command(master_flags(cluster, host), '/redirect', 'credentials')} | sed -n {location}"
 
 
 def master_address(cluster: Cluster, host: Host) -> str:
     """The URL of a host's master for clients and browsers."""
-    return _address(master_flags(cluster, host))
+    return _format_url(master_flags(cluster, host))
 
 
 def agent_address(cluster: Cluster, host: Host) -> str:
     """The URL of a host's agent for clients and browsers."""
-    return _address(agent_flags(cluster, host))
+    return _format_url(agent_flags(cluster, host))
 
 
-def _address(flags: Mapping[str, str]) -> str:
-    return f"{'https' if _only_tls(flags) else 'http'}://{_advertised(flags)}"
+def _format_url(flags: Mapping[str, str]) -> str:
+    return f"{'https' if _serves_only_tls(flags) else 'http'}://{_advertised_endpoint(flags)}"
 
 
-def _only_tls(flags: Mapping[str, str]) -> bool:
+def _serves_only_tls(flags: Mapping[str, str]) -> bool:
     return is_on(flags, "LIBPROCESS_SSL_ENABLED") and not is_on(flags, DOWNGRADE)
 
 
-def _advertised(flags: Mapping[str, str]) -> str:
+def _advertised_endpoint(flags: Mapping[str, str]) -> str:
     return endpoint(flags["hostname"], flags.get("advertise_port", flags["port"]))
 
 
-def master_metrics(cluster: Cluster, host: Host) -> str:
+def build_master_metrics_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the response of the host's master to `/metrics/snapshot`."""
-    return _get(master_flags(cluster, host), "/metrics/snapshot", "credentials")
+    return _build_get_command(master_flags(cluster, host), "/metrics/snapshot", "credentials")
 
 
-def agents(cluster: Cluster, host: Host) -> str:
+def build_agents_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the response of the host's master to `/slaves`."""
-    return _get(master_flags(cluster, host), "/slaves", "credentials")
+    return _build_get_command(master_flags(cluster, host), "/slaves", "credentials")
 
 
-def master_set_aside(cluster: Cluster, host: Host) -> str:
+def build_master_set_aside_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the registry records that the host's master cannot read."""
-    return _get(master_flags(cluster, host), "/set-aside", "credentials")
+    return _build_get_command(master_flags(cluster, host), "/set-aside", "credentials")
 
 
-def frameworks(cluster: Cluster, host: Host) -> str:
+def build_frameworks_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the response of the host's master to `/frameworks`."""
-    return _get(master_flags(cluster, host), "/frameworks", "credentials")
+    return _build_get_command(master_flags(cluster, host), "/frameworks", "credentials")
 
 
-def agent_metrics(cluster: Cluster, host: Host) -> str:
+def build_agent_metrics_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the response of the host's agent to `/metrics/snapshot`."""
-    return _get(agent_flags(cluster, host), "/metrics/snapshot", "http_credentials")
+    return _build_get_command(agent_flags(cluster, host), "/metrics/snapshot", "http_credentials")
 
 
-def agent_set_aside(cluster: Cluster, host: Host) -> str:
+def build_agent_set_aside_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the response of the host's bundled agent to `/set-aside`."""
-    return _get(agent_flags(cluster, host), "/set-aside", "http_credentials")
+    return _build_get_command(agent_flags(cluster, host), "/set-aside", "http_credentials")
 
 
-def _get(flags: Mapping[str, str], path: str, credentials: str = "") -> str:
+def _build_get_command(flags: Mapping[str, str], path: str, credentials: str = "") -> str:
     """Return a shell command that sends a GET to the program with these flags, and prints the response with its
     headers.
 
@@ -367,11 +369,11 @@ def _get(flags: Mapping[str, str], path: str, credentials: str = "") -> str:
     """
     file = flags.get(credentials, "").removeprefix("file://")
     needs_login = file and is_on(flags, "authenticate_http_readonly")
-    return get(
+    return make_request_command(
         flags.get("ip", flags["hostname"]),
         flags["port"],
         path,
-        tls=_only_tls(flags),
+        tls=_serves_only_tls(flags),
         credential=f"file={sh(file)}; {_CREDENTIAL}" if needs_login else "",
     )
 
@@ -382,7 +384,7 @@ _CREDENTIAL = "; ".join(
         r"""of() { local field="\"$1\"[[:space:]]*:[[:space:]]*\"([^\"]*)\""; [[ $text =~ $field ]]; }""",
         """if [[ $text = {* ]]; then of principal; name=${BASH_REMATCH[1]}; of secret; secret=${BASH_REMATCH[1]}""",
         """else read -r name secret <"$file"; fi""",
-        basic('"$name:$secret"'),
+        make_basic_auth_command('"$name:$secret"'),
     )
 )
 """Bash commands that turn the first credential in `$file` into an Authorization header. The file is JSON or plain

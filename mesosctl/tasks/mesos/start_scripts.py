@@ -29,21 +29,24 @@ LIBRARY = "lib/mesosctl/deploy.sh"
 """The shell code that the scripts share. They look for it relative to their own folder."""
 
 
-def installed(prefix: str) -> list[File]:
+def install_scripts(prefix: str) -> list[File]:
     """Return the resources that write the scripts. Any of Apache's that they overwrite come back with
     `revert_scripts`.
     """
     return [
-        File(path=f"{prefix}/{LIBRARY}", content=_text(LIBRARY)),
-        *(File(path=f"{prefix}/{path}", content=_text(f"sbin/{name}"), mode="0755") for path, name in SCRIPTS.items()),
+        File(path=f"{prefix}/{LIBRARY}", content=_read_bundled_file(LIBRARY)),
+        *(
+            File(path=f"{prefix}/{path}", content=_read_bundled_file(f"sbin/{name}"), mode="0755")
+            for path, name in SCRIPTS.items()
+        ),
     ]
 
 
-def undone(prefix: str) -> list[FileReverted]:
+def revert_scripts(prefix: str) -> list[FileReverted]:
     """Return the resources that remove the scripts, and restore Apache's where there were any."""
     return [FileReverted(path=f"{prefix}/{path}") for path in (*SCRIPTS, LIBRARY)]
 
 
 @functools.cache
-def _text(path: str) -> str:
+def _read_bundled_file(path: str) -> str:
     return importlib.resources.files("mesosctl").joinpath(f"distribution/prefix/{path}").read_text()

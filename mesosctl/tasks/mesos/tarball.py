@@ -10,19 +10,19 @@ from pathlib import Path
 
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import MesosTarball
-from mesosctl.tasks.zookeeper.package import archive_file
+from mesosctl.tasks.zookeeper.package import locate_tarball
 
 BUNDLED, APACHE = "bundled", "apache"
 
 
-def runtime_of(cluster: Cluster, source: MesosTarball) -> str:
+def detect_runtime(cluster: Cluster, source: MesosTarball) -> str:
     """Return `BUNDLED` or `APACHE` for a tarball. If the file is not on this machine, assume `APACHE`."""
-    path = archive_file(cluster, source.file)
-    return _read(path, path.stat().st_mtime) if path.is_file() else APACHE
+    path = locate_tarball(cluster, source.file)
+    return _inspect_tarball(path, path.stat().st_mtime) if path.is_file() else APACHE
 
 
 @functools.lru_cache(maxsize=8)
-def _read(path: Path, changed: float) -> str:
+def _inspect_tarball(path: Path, changed: float) -> str:
     """Return `BUNDLED` if the tarball's mesos-master is a script that starts mesosctl's runtime, and otherwise
     `APACHE`.
 

@@ -39,10 +39,10 @@ def resources(cluster: Cluster, host: Host) -> list[Resource]:
         revert_if=f'recorded {manifest_line} && id {sh(name)} >/dev/null 2>&1 && [ -z "$({find_owned_files})" ]',
         revert=f"userdel {sh(name)} && forget - {manifest_line}",
     )
-    return [removal, _group_accounts(data_dirs), Account(name=name, home="/nonexistent")]
+    return [removal, _remove_group_accounts(data_dirs), Account(name=name, home="/nonexistent")]
 
 
-def _group_accounts(data_dirs: str) -> Command:
+def _remove_group_accounts(data_dirs: str) -> Command:
     """Return a resource whose revert deletes each group account that owns no files in `data_dirs`.
 
     It finds the accounts in /etc/passwd, so it also works after `group_users` has been turned off.
@@ -61,14 +61,14 @@ def _group_accounts(data_dirs: str) -> Command:
     )
 
 
-def _by_group(cluster: Cluster) -> bool:
+def _uses_group_accounts(cluster: Cluster) -> bool:
     return cluster.hardening.group_users and cluster.can(Capability.TASK_SEPARATION)
 
 
 def agent_flags(cluster: Cluster) -> dict[str, str]:
     """Return the flag that makes an agent create an account for each group of apps, if that feature is on."""
     name = cluster.hardening.task_user
-    return {"group_users": name} if name and _by_group(cluster) else {}
+    return {"group_users": name} if name and _uses_group_accounts(cluster) else {}
 
 
 def marathon_flags(cluster: Cluster, *, bundled: bool) -> dict[str, str]:
@@ -77,5 +77,5 @@ def marathon_flags(cluster: Cluster, *, bundled: bool) -> dict[str, str]:
     Apache's Marathon has only `mesos_user`, the user of its framework, which stays as it was at the first registration.
     """
     name = cluster.hardening.task_user
-    by_group = {"group_users": ""} if bundled and _by_group(cluster) else {}
+    by_group = {"group_users": ""} if bundled and _uses_group_accounts(cluster) else {}
     return {"task_user" if bundled else "mesos_user": name, **by_group} if name else {}

@@ -35,13 +35,13 @@ GOSSIP_NAME = "mesos-alertmanager"
 """The name in the certificate with which the Alertmanagers connect to each other."""
 
 
-def password(cluster: Cluster) -> str:
+def metrics_password(cluster: Cluster) -> str:
     """Return the password of the `METRICS` user, or "" if monitoring is not protected.
 
     Many callers use this only to test whether monitoring is protected.
     """
     is_protected = cluster.hardening.protect_monitoring and cluster.secure is True
-    return cluster.vault.derived_passwords(METRICS)[0] if cluster.vault and is_protected else ""
+    return cluster.vault.derive_passwords(METRICS)[0] if cluster.vault and is_protected else ""
 
 
 def alerts_password(cluster: Cluster) -> str:
@@ -51,18 +51,18 @@ def alerts_password(cluster: Cluster) -> str:
     reach it there too. Such a cluster may have no vault, so the password is derived from the secrets that it guards:
     the webhook URLs and the mail password.
     """
-    if cluster.vault and password(cluster):
-        return cluster.vault.derived_passwords(ALERTS)[0]
+    if cluster.vault and metrics_password(cluster):
+        return cluster.vault.derive_passwords(ALERTS)[0]
     receiver_secrets = [secret.reveal() for secret in cluster.settings(Monitoring).secrets]
     return hashlib.sha256(json.dumps([cluster.name, *receiver_secrets]).encode()).hexdigest()[:32]
 
 
 def gossips(cluster: Cluster) -> bool:
     """Return whether the Alertmanagers form a gossip cluster, in which they agree on which of them sends each alert."""
-    return bool(password(cluster)) and len(cluster.with_role(Role.MONITORING)) > 1
+    return bool(metrics_password(cluster)) and len(cluster.with_role(Role.MONITORING)) > 1
 
 
-def gossip_identity(cluster: Cluster) -> str:
+def make_gossip_identity(cluster: Cluster) -> str:
     """Return the self-signed certificate and key, as PEM, with which the Alertmanagers authenticate each other.
 
     All Alertmanagers share this certificate, and trust no other. Trusting the cluster's CA would also admit other
@@ -74,7 +74,7 @@ def gossip_identity(cluster: Cluster) -> str:
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
     assert cluster.vault
-    seed = cluster.vault.derived_passwords(f"{ALERTS} gossip")[0]
+    seed = cluster.vault.derive_passwords(f"{ALERTS} gossip")[0]
     key = Ed25519PrivateKey.from_private_bytes(hashlib.sha256(seed.encode()).digest())
 
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, GOSSIP_NAME)])
@@ -96,55 +96,59 @@ def gossip_identity(cluster: Cluster) -> str:
 
 
 def scheme(cluster: Cluster) -> str:
-    return "https" if password(cluster) else "http"
+    return "https" if metrics_password(cluster) else "http"
 
 
 def exporter_files(cluster: Cluster, host: Host) -> list[Resource]:
     """Return the node exporter's certificate, key and web configuration. If monitoring is not protected, remove
     them.
     """
-    if not password(cluster):
+    if not metrics_password(cluster):
         return [FileReverted(path=path) for path in FILES]
 
     assert cluster.vault
-    certified = cluster.vault.certified(host.name)
+    certified = cluster.vault.find_certificate(host.name)
     # This machine cannot issue the certificate. A run that would have to install it is refused elsewhere.
     if not certified:
         return []
 
-    contents = (*certified.identity, _web_configuration(cluster, {METRICS: password(cluster)}))
+    contents = (*certified.identity, _format_web_config(cluster, {METRICS: metrics_password(cluster)}))
     return [
         File(path=path, content=content, mode="0640", group=USER, secret=True, reread_by=_READERS)
         for path, content in zip(FILES, contents, strict=True)
     ]
 
 
-def prometheus_web(cluster: Cluster) -> str:
+def format_prometheus_web_config(cluster: Cluster) -> str:
     """Return the content of Prometheus' `--web.config.file`. The `operator` user may log in to its web UI too."""
     assert cluster.vault
-    return _web_configuration(cluster, {METRICS: password(cluster), OPERATOR: cluster.vault.passwords[OPERATOR]})
+    return _format_web_config(
+        cluster, {METRICS: metrics_password(cluster), OPERATOR: cluster.vault.passwords[OPERATOR]}
+    )
 
 
-def alertmanager_web(cluster: Cluster) -> str:
+def format_alertmanager_web_config(cluster: Cluster) -> str:
     """Return the content of Alertmanager's `--web.config.file`. If monitoring is protected, `operator` may log in
     too.
     """
-    operator = {OPERATOR: cluster.vault.passwords[OPERATOR]} if cluster.vault and password(cluster) else {}
-    return _web_configuration(cluster, {ALERTS: alerts_password(cluster), **operator})
+    operator = {OPERATOR: cluster.vault.passwords[OPERATOR]} if cluster.vault and metrics_password(cluster) else {}
+    return _format_web_config(cluster, {ALERTS: alerts_password(cluster), **operator})
 
 
-def _web_configuration(cluster: Cluster, passwords: dict[str, str]) -> str:
+def _format_web_config(cluster: Cluster, passwords: dict[str, str]) -> str:
     """Return a web configuration that accepts these users and passwords, and uses TLS if monitoring is protected."""
     document = {
-        **({"tls_server_config": {"cert_file": CERTIFICATE, "key_file": KEY}} if password(cluster) else {}),
-        "basic_auth_users": {name: _bcrypt(f"{cluster.name} {name}", secret) for name, secret in passwords.items()},
+        **({"tls_server_config": {"cert_file": CERTIFICATE, "key_file": KEY}} if metrics_password(cluster) else {}),
+        "basic_auth_users": {
+            name: _hash_with_bcrypt(f"{cluster.name} {name}", secret) for name, secret in passwords.items()
+        },
     }
     # JSON is valid YAML.
     return json.dumps(document, indent=2) + "\n"
 
 
 @functools.cache
-def _bcrypt(owner: str, generated_password: str) -> str:
+def _hash_with_bcrypt(owner: str, generated_password: str) -> str:
     """Return the bcrypt hash of a password.
 
     The salt is made from `owner`, so that every run writes the same file. The cost factor is the lowest, because a

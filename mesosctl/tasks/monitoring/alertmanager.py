@@ -20,7 +20,7 @@ from mesosctl.resources.types import Command, Directory, File, FileReverted, Res
 from mesosctl.support.addresses import is_address
 from mesosctl.support.text import printable
 from mesosctl.tasks.common import endpoint, no_proxy
-from mesosctl.tasks.common.local_http import basic, get
+from mesosctl.tasks.common.local_http import make_basic_auth_command, make_request_command
 from mesosctl.tasks.common.proxy_url import with_login
 from mesosctl.tasks.monitoring import access, configuration, programs
 from mesosctl.tasks.sections.monitoring import Mail, Monitoring
@@ -61,7 +61,7 @@ def runs_on(cluster: Cluster, host: Host) -> bool:
     return host.has(Role.MONITORING) and cluster.settings(Monitoring).alerts.has_receivers
 
 
-def receivers(cluster: Cluster) -> dict[str, int]:
+def count_receivers(cluster: Cluster) -> dict[str, int]:
     """Return the number of receivers of each kind in use, by Alertmanager's name for the kind."""
     alerts = cluster.settings(Monitoring).alerts
     counts = {"webhook": len(alerts.webhooks), "email": int(bool(alerts.mail))}
@@ -74,36 +74,38 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     program = programs.ALERTMANAGER.program(settings.alertmanager)
     amtool = f"{program.rpartition('/')[0]}/amtool"
     check = f"{amtool} check-config {CONFIGURATION}"
-    unit = AlertmanagerUnit(cluster.name, program, settings.data_dir, _flags(cluster, host))
+    unit = AlertmanagerUnit(cluster.name, program, settings.data_dir, _build_flags(cluster, host))
 
     return [
-        *programs.installation(programs.ALERTMANAGER, settings.alertmanager, SERVICE, cluster, facts),
+        *programs.install_software(programs.ALERTMANAGER, settings.alertmanager, SERVICE, cluster, facts),
         Directory(path=FOLDER, mode="0750", group=access.USER),
         *_private_files(cluster),
         Command(name="valid configuration of Alertmanager", check=f"[ ! -x {amtool} ] || {check}", apply=check),
         File(path=SCRIPT, content=render(SCRIPT[1:], unit), mode="0755", notify=(SERVICE,)),
         programs.unit_file(SERVICE, unit),
-        programs.ready_service(SERVICE, ask(cluster, "/-/ready"), 200, facts),
+        programs.ready_service(SERVICE, build_request(cluster, "/-/ready"), 200, facts),
     ]
 
 
-def ask(cluster: Cluster, path: str, body: str = "") -> str:
+def build_request(cluster: Cluster, path: str, body: str = "") -> str:
     """Return a shell command that sends a request to the host's Alertmanager and prints the response.
 
     With a body, the request is a POST.
     """
-    credential = basic(f'"{access.ALERTS}:$(<{configuration.ALERTS_PASSWORD})"')
+    credential = make_basic_auth_command(f'"{access.ALERTS}:$(<{configuration.ALERTS_PASSWORD})"')
     port = str(cluster.settings(Monitoring).alerts.port)
-    return get("127.0.0.1", port, path, tls=bool(access.password(cluster)), credential=credential, body=body)
+    return make_request_command(
+        "127.0.0.1", port, path, tls=bool(access.metrics_password(cluster)), credential=credential, body=body
+    )
 
 
-def recent_errors(seconds: int) -> str:
+def build_error_query(seconds: int) -> str:
     """Return a shell command that prints the latest notification errors in the journal, for `find_failure_reason`."""
     journal = f"journalctl --quiet --no-pager --output=cat --unit={SERVICE}.service --since=-{seconds}s 2>/dev/null"
     return f"{journal} | grep -a 'msg=.Notify.* err=' | tail -n 20"
 
 
-def reason(integration: str, errors: Sequence[str]) -> str:
+def find_failure_reason(integration: str, errors: Sequence[str]) -> str:
     """Return why the last notification of a kind (`webhook` or `email`) failed, or "" if the log lines do not say."""
     for line in reversed(errors):
         if match := re.search(rf"{integration}\[\d+\](?:: notify retry canceled[^:]*: |.*? err=\")([^;]*)", line):
@@ -111,7 +113,7 @@ def reason(integration: str, errors: Sequence[str]) -> str:
     return ""
 
 
-def _flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
+def _build_flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
     """Return Alertmanager's command-line flags.
 
     If monitoring is not protected, Alertmanager listens only on loopback. Its clustering is turned off unless there are
@@ -123,9 +125,9 @@ def _flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
         f"--config.file={CONFIGURATION}",
         f"--storage.path={settings.data_dir}/{programs.ALERTMANAGER_DATA}",
         f"--web.config.file={WEB}",
-        f"--web.listen-address={'' if access.password(cluster) else '127.0.0.1'}:{port}",
+        f"--web.listen-address={'' if access.metrics_password(cluster) else '127.0.0.1'}:{port}",
     ]
-    if access.password(cluster):
+    if access.metrics_password(cluster):
         flags.append(f"--web.external-url=https://{endpoint(host.address, port)}")
 
     if not access.gossips(cluster):
@@ -153,7 +155,10 @@ def _private_files(cluster: Cluster) -> list[Resource]:
     removed.
     """
     mail = cluster.settings(Monitoring).alerts.mail
-    contents = {CONFIGURATION: _yaml(_configuration(cluster)), WEB: access.alertmanager_web(cluster)}
+    contents = {
+        CONFIGURATION: _dump_yaml(_build_configuration(cluster)),
+        WEB: access.format_alertmanager_web_config(cluster),
+    }
     if mail and mail.ca:
         contents[MAIL_CA] = mail.ca
 
@@ -161,8 +166,8 @@ def _private_files(cluster: Cluster) -> list[Resource]:
         identity = {"cert_file": GOSSIP_IDENTITY, "key_file": GOSSIP_IDENTITY}
         server = {**identity, "client_ca_file": GOSSIP_IDENTITY, "client_auth_type": "RequireAndVerifyClientCert"}
         client = {**identity, "ca_file": GOSSIP_IDENTITY, "server_name": access.GOSSIP_NAME}
-        contents[GOSSIP] = _yaml({"tls_server_config": server, "tls_client_config": client})
-        contents[GOSSIP_IDENTITY] = access.gossip_identity(cluster)
+        contents[GOSSIP] = _dump_yaml({"tls_server_config": server, "tls_client_config": client})
+        contents[GOSSIP_IDENTITY] = access.make_gossip_identity(cluster)
 
     return [
         File(path=path, content=contents[path], mode="0640", group=access.USER, secret=True, notify=(SERVICE,))
@@ -172,13 +177,13 @@ def _private_files(cluster: Cluster) -> list[Resource]:
     ]
 
 
-def _configuration(cluster: Cluster) -> dict[str, Any]:
+def _build_configuration(cluster: Cluster) -> dict[str, Any]:
     """Return the content of alertmanager.yml, which sends every alert to all receivers."""
     alerts = cluster.settings(Monitoring).alerts
     receiver = {
         "name": "mesosctl",
-        "webhook_configs": [_webhook(cluster, url.reveal()) for url in alerts.webhooks],
-        "email_configs": [_mail(alerts.mail)] if alerts.mail else [],
+        "webhook_configs": [_build_webhook_config(cluster, url.reveal()) for url in alerts.webhooks],
+        "email_configs": [_build_email_config(alerts.mail)] if alerts.mail else [],
     }
 
     route = {
@@ -194,7 +199,7 @@ def _configuration(cluster: Cluster) -> dict[str, Any]:
     return {"global": {"resolve_timeout": "1m"}, "route": route, "receivers": [receiver]}
 
 
-def _webhook(cluster: Cluster, url: str) -> dict[str, Any]:
+def _build_webhook_config(cluster: Cluster, url: str) -> dict[str, Any]:
     """Return the `webhook_config` for a URL.
 
     This function decides whether the URL needs the proxy, because Alertmanager before 0.26 has no `no_proxy` setting.
@@ -207,7 +212,7 @@ def _webhook(cluster: Cluster, url: str) -> dict[str, Any]:
     return webhook
 
 
-def _mail(mail: Mail) -> dict[str, Any]:
+def _build_email_config(mail: Mail) -> dict[str, Any]:
     return {
         "to": ", ".join(mail.to),
         "from": mail.sender,
@@ -223,7 +228,7 @@ def _mail(mail: Mail) -> dict[str, Any]:
     }
 
 
-def _yaml(document: dict[str, Any]) -> str:
+def _dump_yaml(document: dict[str, Any]) -> str:
     # JSON would not do here: Alertmanager rejects JSON's escapes for characters beyond U+FFFF.
     import yaml
 

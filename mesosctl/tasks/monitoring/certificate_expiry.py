@@ -16,12 +16,12 @@ from datetime import UTC, datetime
 
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, Expiry, ending_soon
+from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, Expiry, find_expiring
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh
 
-_OF_INGRESS = f"""\
+_INGRESS_QUERY = f"""\
 for _file in /etc/mesos-ingress/*.pem; do
 	[ ! -f "$_file" ] || tell certificates "$({{ echo {INGRESS}
 		sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "$_file"; }} | base64 -w 0)"
@@ -31,13 +31,13 @@ done
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 
 
-def question(cluster: Cluster) -> str:
+def build_certificate_query(cluster: Cluster) -> str:
     """Return shell commands that print a host's certificate chains in base64, each under the key `certificates`.
 
     Only the certificates are copied from the files, so no private key leaves the host. The shell function `tell`, which
     prints a key and a value, is defined by the surrounding script.
     """
-    ingress_query = _OF_INGRESS if cluster.with_role(Role.INGRESS) else ""
+    ingress_query = _INGRESS_QUERY if cluster.with_role(Role.INGRESS) else ""
     if not cluster.mesos.tls:
         return ingress_query
 
@@ -53,25 +53,27 @@ def question(cluster: Cluster) -> str:
     )
 
 
-def read(answers: Iterable[str]) -> tuple[Expiry, ...]:
+def parse_certificate_answers(answers: Iterable[str]) -> tuple[Expiry, ...]:
     """Return the earliest expiry of each kind in a host's answers to `build_certificate_query`."""
-    return expiries(base64.b64decode(answer).decode(errors="replace") for answer in answers)
+    return find_earliest_expiries(base64.b64decode(answer).decode(errors="replace") for answer in answers)
 
 
-def declared(cluster: Cluster, host: Host) -> tuple[Expiry, ...]:
+def list_declared_expiries(cluster: Cluster, host: Host) -> tuple[Expiry, ...]:
     """Return the expiries of the certificate that `bootstrap` would install on a host, and of its CA."""
     authorities = (cluster.mesos.tls and cluster.mesos.tls.ca) or ""
-    return expiries([host.certificate + authorities] if host.certificate else [])
+    return find_earliest_expiries([host.certificate + authorities] if host.certificate else [])
 
 
-def expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
+def find_earliest_expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
     """Return the earliest expiry of each kind. A chain is a host's certificate followed by CA certificates, as PEM."""
-    latest_first = sorted((expiry for chain in chains for expiry in _of_chain(chain)), key=lambda expiry: -expiry.until)
+    latest_first = sorted(
+        (expiry for chain in chains for expiry in _read_chain_expiries(chain)), key=lambda expiry: -expiry.until
+    )
     earliest = {expiry.kind: expiry for expiry in latest_first}
     return tuple(earliest[kind] for kind in (HOST, AUTHORITY, INGRESS) if kind in earliest)
 
 
-def _of_chain(chain: str) -> Iterator[Expiry]:
+def _read_chain_expiries(chain: str) -> Iterator[Expiry]:
     """Yield the expiry of a chain's first certificate and, unless it is the ingress', of each CA above it.
 
     CAs that have not signed the certificate, directly or indirectly, are ignored, because CA bundles often keep expired
@@ -99,7 +101,7 @@ def _of_chain(chain: str) -> Iterator[Expiry]:
         yield Expiry(AUTHORITY, int(signed.not_valid_after_utc.timestamp()))
 
 
-def notices(
+def report_expiring_certificates(
     cluster: Cluster, expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetime | None = None
 ) -> list[Problem]:
     """Return a problem for each kind of certificate that expires soon on any host, beginning with the CA.
@@ -107,16 +109,16 @@ def notices(
     The problem is a warning, or an error once the certificate has expired.
     """
     problems: list[Problem] = []
-    for ending in ending_soon(expiries_by_host, now or datetime.now(UTC)):
+    for ending in find_expiring(expiries_by_host, now or datetime.now(UTC)):
         problem_id = "authority" if ending.kind == AUTHORITY else "certificate"
         expired_hosts = set(ending.hosts) if ending.has_expired else set()
-        fix = _fix(cluster, ending.kind, expired_hosts)
+        fix = _suggest_fix(cluster, ending.kind, expired_hosts)
         severity = Severity.ERROR if ending.has_expired else Severity.WARNING
         problems.append(Problem(problem_id, ending.hosts, ending.message, fix, severity=severity))
     return problems
 
 
-def renewal(cluster: Cluster, expired: set[str]) -> str:
+def suggest_renewal_commands(cluster: Cluster, expired: set[str]) -> str:
     """Return the commands with which the operator renews the hosts' certificates.
 
     `expired` names the hosts whose certificates have already expired. If a ZooKeeper server is among them, the whole
@@ -128,9 +130,9 @@ def renewal(cluster: Cluster, expired: set[str]) -> str:
     return "mesosctl bootstrap"
 
 
-def _fix(cluster: Cluster, kind: str, expired: set[str]) -> str:
+def _suggest_fix(cluster: Cluster, kind: str, expired: set[str]) -> str:
     if kind == INGRESS:
         return "renew the files of ingress.certificates, if there are any, then mesosctl bootstrap"
     if not cluster.secure:
         return "replace the files of mesos.tls, then mesosctl bootstrap"
-    return "mesosctl secure --rotate" if kind == AUTHORITY else renewal(cluster, expired)
+    return "mesosctl secure --rotate" if kind == AUTHORITY else suggest_renewal_commands(cluster, expired)

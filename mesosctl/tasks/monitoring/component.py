@@ -23,7 +23,7 @@ from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.monitoring import access, alertmanager, configuration, programs
 from mesosctl.tasks.sections.monitoring import Monitoring
-from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked
+from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, select_role_statuses
 
 UNDELIVERED = "alerts-undelivered"
 QUESTIONS = {
@@ -84,7 +84,7 @@ class Monitored:
         delivery = [f"alerts go to {plural(self.receivers, 'receiver')}"] if self.receivers else []
         if self.undelivering:
             delivery = [f"{', '.join(self.undelivering)} cannot send alerts"]
-        return Description.of(
+        return Description.from_health(
             self.healthy,
             f"{self.targets - self.down} of {self.targets} targets answer Prometheus at {self.address}",
             f"alerts: {', '.join(self.alerts)}" if self.alerts else "no alerts",
@@ -98,44 +98,46 @@ def ask(cluster: Cluster, host: Host) -> str:
 
     The shell function `tell` and the variable `$n` are defined in inspection/status.sh.
     """
-    questions = ((key, configuration.ask_prometheus(cluster, f"/api/v1/{path}")) for key, path in QUESTIONS.items())
+    questions = (
+        (key, configuration.build_prometheus_request(cluster, f"/api/v1/{path}")) for key, path in QUESTIONS.items()
+    )
     script = "".join(f'tell {key} "$({question} | tail -n 1)"\n' for key, question in questions)
     if not alertmanager.runs_on(cluster, host):
         return script
 
-    failures = configuration.ask_prometheus(cluster, "/api/v1/query?query=mesosctl:failed_notifications!=0")
+    failures = configuration.build_prometheus_request(cluster, "/api/v1/query?query=mesosctl:failed_notifications!=0")
     return script + (
-        f'tell alertmanager "{host.name} $({alertmanager.ask(cluster, "/-/ready")} | head -n 1)"\n'
+        f'tell alertmanager "{host.name} $({alertmanager.build_request(cluster, "/-/ready")} | head -n 1)"\n'
         f'tell alertmanager_failures "$({failures} | tail -n 1)"\n'
-        f'{alertmanager.recent_errors(300)} | sed "s/^/$n alertmanager_error /"\n'
+        f'{alertmanager.build_error_query(300)} | sed "s/^/$n alertmanager_error /"\n'
     )
 
 
 def read(answer: PrintedValues) -> PrometheusState:
     """Parse the output of the commands from `ask`."""
-    targets, down, alerts = (_data(answer.first(key)) for key in QUESTIONS)
+    targets, down, alerts = (_parse_response_data(answer.first(key)) for key in QUESTIONS)
     firing = [alert["labels"]["alertname"] for alert in alerts.get("alerts", ()) if alert["state"] == "firing"]
     host, _, status_line = answer.first("alertmanager").partition(" ")
     return PrometheusState(
         ready=bool(alerts),
-        targets=_number(targets),
-        down=_number(down),
+        targets=_read_count(targets),
+        down=_read_count(down),
         alerts=tuple(sorted(set(firing))),
         alertmanager=" 200 " in status_line if host else None,
-        undelivered=tuple(_undelivered(answer, host)),
+        undelivered=tuple(_describe_failed_deliveries(answer, host)),
     )
 
 
-def _undelivered(answer: PrintedValues, host: str) -> Iterator[str]:
+def _describe_failed_deliveries(answer: PrintedValues, host: str) -> Iterator[str]:
     """Yield "KIND: REASON" for each kind of receiver that this host's Alertmanager fails to reach."""
-    samples = _data(answer.first("alertmanager_failures")).get("result", ())
+    samples = _parse_response_data(answer.first("alertmanager_failures")).get("result", ())
     failing = {(sample["metric"]["host"], sample["metric"]["integration"]) for sample in samples}
     for integration, kind in alertmanager.INTEGRATIONS.items():
         if (host, integration) in failing:
-            yield f"{kind}: {alertmanager.reason(integration, answer.all('alertmanager_error')) or 'no answer'}"
+            yield f"{kind}: {alertmanager.find_failure_reason(integration, answer.all('alertmanager_error')) or 'no answer'}"
 
 
-def problems(state: PrometheusState) -> Iterator[Problem]:
+def find_delivery_problems(state: PrometheusState) -> Iterator[Problem]:
     """Yield the problems that keep a host from sending alerts. The caller fills in the host's name."""
     if state.alertmanager is False and state.ready:
         yield Problem(
@@ -150,7 +152,7 @@ def problems(state: PrometheusState) -> Iterator[Problem]:
         yield Problem(UNDELIVERED, (), f"alerts cannot be sent by {text}", fix, title="alerts do not arrive")
 
 
-def _data(text: str) -> dict[str, Any]:
+def _parse_response_data(text: str) -> dict[str, Any]:
     """Return the field `data` of a response from Prometheus' API, or an empty dictionary if it is not JSON."""
     try:
         document = json.loads(text)
@@ -159,7 +161,7 @@ def _data(text: str) -> dict[str, Any]:
     return dict(document.get("data", {}))
 
 
-def _number(data: dict[str, Any]) -> int:
+def _read_count(data: dict[str, Any]) -> int:
     """Return the result of a `count(...)` query, or 0 if nothing was counted."""
     return int(data["result"][0]["value"][1]) if data.get("result") else 0
 
@@ -169,7 +171,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Monitored | None:
 
     The targets and alerts are those of the first Prometheus that is ready.
     """
-    statuses = asked(cluster, Role.MONITORING, hosts)
+    statuses = select_role_statuses(cluster, Role.MONITORING, hosts)
     if not statuses:
         return None
 
@@ -182,20 +184,20 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Monitored | None:
     name, first = next(iter(ready.items()))
     return Monitored(
         missing=missing,
-        address=address(cluster, cluster.host(name)),
+        address=prometheus_url(cluster, cluster.host(name)),
         targets=first.targets,
         down=first.down,
         alerts=first.alerts,
-        receivers=sum(alertmanager.receivers(cluster).values()),
-        undelivering=tuple(name for name, state in ready.items() if any(problems(state))),
+        receivers=sum(alertmanager.count_receivers(cluster).values()),
+        undelivering=tuple(name for name, state in ready.items() if any(find_delivery_problems(state))),
     )
 
 
-def address(cluster: Cluster, host: Host) -> str:
+def prometheus_url(cluster: Cluster, host: Host) -> str:
     return f"{access.scheme(cluster)}://{endpoint(host.address, cluster.settings(Monitoring).port)}"
 
 
-def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the unpacked releases and the directories that `mesosctl reset` removes too."""
     return [
         *(
@@ -220,8 +222,8 @@ COMPONENT = Component(
     memory_mb=lambda cluster: 512,
     # There is no log file: everything goes to the journal.
     log=lambda cluster: "/dev/null",
-    address=address,
-    leftovers=_leftovers,
+    address=prometheus_url,
+    leftovers=_list_leftovers,
     probe=Probe(
         title="Monitoring",
         key="prometheus",
@@ -229,7 +231,7 @@ COMPONENT = Component(
         ask=ask,
         read=read,
         judge=judge,
-        problems=problems,
+        problems=find_delivery_problems,
     ),
     refusals=programs.refusals,
 )

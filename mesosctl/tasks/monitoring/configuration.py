@@ -19,7 +19,7 @@ from mesosctl.model.vault import METRICS
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.support.expiry import NOTICE
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.common.local_http import basic, get
+from mesosctl.tasks.common.local_http import make_basic_auth_command, make_request_command
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.marathon import service as marathon_service
 from mesosctl.tasks.mesos import logins, security
@@ -98,10 +98,10 @@ class Rules(NamedTuple):
 def files(cluster: Cluster, host: Host) -> list[Resource]:
     """Return all files that a host's Prometheus reads. Secret files that it no longer needs are removed."""
     settings, notify = cluster.settings(Monitoring), (SERVICE,)
-    alertmanager_job = _of_alertmanagers(cluster, host) if settings.alerts.has_receivers else None
-    jobs = (*_jobs(cluster), *([alertmanager_job] if alertmanager_job else []))
+    alertmanager_job = _make_alertmanager_job(cluster, host) if settings.alerts.has_receivers else None
+    jobs = (*_make_common_jobs(cluster), *([alertmanager_job] if alertmanager_job else []))
     configuration = PrometheusConfiguration(cluster.name, settings.alertmanagers, jobs, alertmanager_job)
-    secrets = _secrets(cluster, jobs)
+    secrets = _build_secret_files(cluster, jobs)
 
     return [
         *(
@@ -110,26 +110,26 @@ def files(cluster: Cluster, host: Host) -> list[Resource]:
             else FileReverted(path=path)
             for path in SECRET_FILES
         ),
-        File(path=RULES, content=render(RULES[1:], _rules(cluster)), notify=notify),
+        File(path=RULES, content=render(RULES[1:], _make_rule_values(cluster)), notify=notify),
         File(path=CONFIGURATION, content=render(CONFIGURATION[1:], configuration), notify=notify),
     ]
 
 
 @once_per_cluster
-def _jobs(cluster: Cluster) -> tuple[Job, ...]:
+def _make_common_jobs(cluster: Cluster) -> tuple[Job, ...]:
     """Return the jobs that are the same for every Prometheus: node exporters, Prometheus itself, Mesos and Marathon."""
     settings = cluster.settings(Monitoring)
     servers = cluster.with_role(Role.MONITORING)
-    secured = {"ca": CA, "username": METRICS, "password": METRICS_PASSWORD} if access.password(cluster) else {}
+    secured = {"ca": CA, "username": METRICS, "password": METRICS_PASSWORD} if access.metrics_password(cluster) else {}
     return (
-        _job("node", cluster.hosts, f"{access.scheme(cluster)}://:{settings.node_port}", **secured),
-        _job(SERVICE, servers, f"{access.scheme(cluster)}://:{settings.port}", **secured),
-        *_of_mesos(cluster),
-        *_of_marathon(cluster),
+        _make_job("node", cluster.hosts, f"{access.scheme(cluster)}://:{settings.node_port}", **secured),
+        _make_job(SERVICE, servers, f"{access.scheme(cluster)}://:{settings.port}", **secured),
+        *_make_mesos_jobs(cluster),
+        *_make_marathon_jobs(cluster),
     )
 
 
-def _job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics", **secured: str) -> Job:
+def _make_job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics", **secured: str) -> Job:
     """Return a job that scrapes `hosts`. Only the scheme and the port of `url` are used.
 
     `secured` sets the fields `ca`, `username` and `password` of the job.
@@ -139,20 +139,20 @@ def _job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics", **s
     return Job(name, targets, path, tls=scheme == "https", **secured)
 
 
-def _of_alertmanagers(cluster: Cluster, host: Host) -> Job:
+def _make_alertmanager_job(cluster: Cluster, host: Host) -> Job:
     """Return the job for the Alertmanagers to which a host's Prometheus sends its alerts.
 
     With protected monitoring, these are all Alertmanagers. Otherwise they listen only on loopback, so it is just the
     one on the same host.
     """
     port, login = cluster.settings(Monitoring).alerts.port, {"username": access.ALERTS, "password": ALERTS_PASSWORD}
-    if access.password(cluster):
-        return _job(ALERTMANAGER, cluster.with_role(Role.MONITORING), f"https://:{port}", ca=CA, **login)
+    if access.metrics_password(cluster):
+        return _make_job(ALERTMANAGER, cluster.with_role(Role.MONITORING), f"https://:{port}", ca=CA, **login)
     target = ScrapeTarget(host.name, f"127.0.0.1:{port}")
     return Job(ALERTMANAGER, (target,), username=access.ALERTS, password=ALERTS_PASSWORD)
 
 
-def _of_mesos(cluster: Cluster) -> Iterator[Job]:
+def _make_mesos_jobs(cluster: Cluster) -> Iterator[Job]:
     """Yield a job for the masters and a job for the agents, if they are the bundled ones."""
     if not cluster.can(Capability.PROMETHEUS_METRICS):
         return  # Apache's programs have no metrics for Prometheus
@@ -168,18 +168,18 @@ def _of_mesos(cluster: Cluster) -> Iterator[Job]:
         requires_login = flags_of(cluster, hosts[0]).get("authenticate_http_readonly") == "true"
         if requires_login and (credential := _mesos_credential(cluster)):
             secured |= {"username": credential[0], "password": MESOS_PASSWORD}
-        yield _job(name, hosts, address(cluster, hosts[0]), "/metrics/prometheus", **secured)
+        yield _make_job(name, hosts, address(cluster, hosts[0]), "/metrics/prometheus", **secured)
 
 
-def _of_marathon(cluster: Cluster) -> Iterator[Job]:
+def _make_marathon_jobs(cluster: Cluster) -> Iterator[Job]:
     """Yield the job for Marathon, if the cluster has one."""
     if hosts := cluster.with_role(Role.MARATHON):
         credential = _marathon_credential(cluster)
         secured = {"username": credential[0], "password": MARATHON_PASSWORD} if credential else {}
         if cluster.vault and cluster.marathon.https_only:
             secured["ca"] = CA
-        url = marathon_service.address(cluster, hosts[0])
-        yield _job(marathon.NAME, hosts, url, "/metrics/prometheus", **secured)
+        url = marathon_service.build_url(cluster, hosts[0])
+        yield _make_job(marathon.NAME, hosts, url, "/metrics/prometheus", **secured)
 
 
 def _mesos_credential(cluster: Cluster) -> tuple[str, str] | None:
@@ -188,7 +188,7 @@ def _mesos_credential(cluster: Cluster) -> tuple[str, str] | None:
     Only a secured cluster has an account that can do nothing but read metrics. Other clusters use an operator's
     credential.
     """
-    operator = security.operator(cluster)
+    operator = security.find_operator_credential(cluster)
     return logins.metrics_credential(cluster) or (operator and (operator[0], operator[1].reveal()))
 
 
@@ -198,7 +198,7 @@ def _marathon_credential(cluster: Cluster) -> tuple[str, str] | None:
     return (logins.metrics_credential(cluster) or (username, password)) if colon else None
 
 
-def _secrets(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]:
+def _build_secret_files(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]:
     """Return the content of each password and CA file that the jobs refer to, and of the web configuration, by path."""
     mesos_credential, marathon_credential, tls = (
         _mesos_credential(cluster),
@@ -209,23 +209,23 @@ def _secrets(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]:
         MESOS_PASSWORD: mesos_credential[1] if mesos_credential else "",
         MARATHON_PASSWORD: marathon_credential[1] if marathon_credential else "",
         CA: (tls and tls.ca) or "",
-        METRICS_PASSWORD: access.password(cluster),
+        METRICS_PASSWORD: access.metrics_password(cluster),
         ALERTS_PASSWORD: access.alerts_password(cluster),
     }
 
     used_paths = {path for job in jobs for path in (job.password, job.ca)}
-    web = {WEB: access.prometheus_web(cluster)} if access.password(cluster) else {}
+    web = {WEB: access.format_prometheus_web_config(cluster)} if access.metrics_password(cluster) else {}
     return {path: content for path, content in contents.items() if path in used_paths} | web
 
 
-def _rules(cluster: Cluster) -> Rules:
+def _make_rule_values(cluster: Cluster) -> Rules:
     members = len(cluster.with_role(Role.ZOOKEEPER))
     return Rules(
         zookeepers=members,
         majority=majority(members),
         masters=len(cluster.with_role(Role.MASTER)),
         agents=len(cluster.with_role(Role.AGENT)),
-        marathon=marathon_service.framework(cluster) if cluster.with_role(Role.MARATHON) else "",
+        marathon=marathon_service.get_framework_name(cluster) if cluster.with_role(Role.MARATHON) else "",
         bundled=int(cluster.can(Capability.PROMETHEUS_METRICS)),
         least_free_bytes=LEAST_FREE_MB * 10**6,
         notice_days=NOTICE.days,
@@ -236,7 +236,11 @@ def _rules(cluster: Cluster) -> Rules:
     )
 
 
-def ask_prometheus(cluster: Cluster, path: str) -> str:
+def build_prometheus_request(cluster: Cluster, path: str) -> str:
     """Return a shell command that requests `path` from the host's Prometheus and prints the response."""
-    credential = basic(f'"{METRICS}:$(<{METRICS_PASSWORD})"') if access.password(cluster) else ""
-    return get("127.0.0.1", str(cluster.settings(Monitoring).port), path, tls=bool(credential), credential=credential)
+    credential = (
+        make_basic_auth_command(f'"{METRICS}:$(<{METRICS_PASSWORD})"') if access.metrics_password(cluster) else ""
+    )
+    return make_request_command(
+        "127.0.0.1", str(cluster.settings(Monitoring).port), path, tls=bool(credential), credential=credential
+    )

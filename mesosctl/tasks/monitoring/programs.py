@@ -15,10 +15,10 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Tarball
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Archive, Command, File, Packages, Resource, Service
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.monitoring import access
 from mesosctl.tasks.sections.monitoring import Monitoring
-from mesosctl.tasks.zookeeper.package import archive_file
+from mesosctl.tasks.zookeeper.package import locate_tarball
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
@@ -87,7 +87,11 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
             f"set these in the inventory: {' and '.join(missing)}, each with location and sha256",
         )
 
-    if access.password(cluster) and not settings.node_exporter and is_before(facts, debian=11, ubuntu=22):
+    if (
+        access.metrics_password(cluster)
+        and not settings.node_exporter
+        and is_os_older_than(facts, debian=11, ubuntu=22)
+    ):
         yield Problem(
             "monitoring-package",
             (host.name,),
@@ -96,7 +100,7 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
         )
 
     # Logins came with version 0.22, and TLS between Alertmanagers with 0.24.
-    is_too_old = is_before(facts, debian=12, ubuntu=23 if access.gossips(cluster) else 22)
+    is_too_old = is_os_older_than(facts, debian=12, ubuntu=23 if access.gossips(cluster) else 22)
     if sends_alerts and not settings.alertmanager and is_too_old:
         yield Problem(
             "monitoring-package",
@@ -114,7 +118,7 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
         )
 
 
-def is_before(facts: Facts, **releases: int) -> bool:
+def is_os_older_than(facts: Facts, **releases: int) -> bool:
     """Return whether the host's OS is older than the major version given for it, as in `debian=12, ubuntu=22`.
 
     The result is False for a system that is not listed.
@@ -123,7 +127,7 @@ def is_before(facts: Facts, **releases: int) -> bool:
     return release.isdigit() and int(release) < releases.get(facts.os_id, 0)
 
 
-def installation(
+def install_software(
     software: Software, tarball: Tarball | None, service: str, cluster: Cluster, facts: Facts
 ) -> list[Resource]:
     """Return the resources that install a program from its tarball, or else from its apt package.
@@ -131,7 +135,7 @@ def installation(
     `service` is mesosctl's service for the program, which restarts when the program changes.
     """
     if tarball:
-        source = archive_file(cluster, tarball)
+        source = locate_tarball(cluster, tarball)
         return [Archive(source=source, sha256=tarball.sha256, path=software.home, notify=(service,))]
 
     if facts.package_manager != "apt":
@@ -139,7 +143,9 @@ def installation(
 
     package = sh(software.package)
     return [
-        Packages(names=(software.package,), manager="apt", proxy=environment(cluster), notify=(service,)),
+        Packages(
+            names=(software.package,), manager="apt", proxy=list_package_manager_variables(cluster), notify=(service,)
+        ),
         # Debian starts the package's own service on installation, with default settings and possibly on our port. It is
         # disabled only if mesosctl has installed the package.
         Command(

@@ -28,20 +28,20 @@ from mesosctl.resources.types import (
     Service,
     ServiceRemoved,
 )
-from mesosctl.tasks.common.local_http import get
+from mesosctl.tasks.common.local_http import make_request_command
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
 from mesosctl.tasks.mesos import service as mesos
 from mesosctl.tasks.monitoring import access, alertmanager, certificate_expiry, configuration
 from mesosctl.tasks.monitoring.access import USER
 from mesosctl.tasks.monitoring.configuration import SERVICE as PROMETHEUS
-from mesosctl.tasks.monitoring.configuration import ask_prometheus
+from mesosctl.tasks.monitoring.configuration import build_prometheus_request
 from mesosctl.tasks.monitoring.programs import (
     DATA_ENTRIES,
     EXPORTER,
     SERVER,
     TEXTFILES,
-    installation,
-    is_before,
+    install_software,
+    is_os_older_than,
     ready_service,
     unit_file,
     unit_path,
@@ -96,9 +96,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     monitored = bool(cluster.with_role(Role.MONITORING))
     desired: list[Resource] = []
     for service, is_expected, build_resources, files in (
-        (NODE_EXPORTER, monitored, _node_exporter, (CERTIFICATES, *access.FILES)),
-        (ASKER, monitored and _questions(cluster, host) is not None, _asker, (SCRIPT,)),
-        (PROMETHEUS, host.has(Role.MONITORING), _prometheus, configuration.FILES),
+        (NODE_EXPORTER, monitored, _install_node_exporter, (CERTIFICATES, *access.FILES)),
+        (ASKER, monitored and _build_poll_commands(cluster, host) is not None, _install_metrics_poller, (SCRIPT,)),
+        (PROMETHEUS, host.has(Role.MONITORING), _install_prometheus, configuration.FILES),
         (alertmanager.SERVICE, alertmanager.runs_on(cluster, host), alertmanager.resources, alertmanager.FILES),
     ):
         if is_expected:
@@ -109,7 +109,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return desired
 
 
-def _node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _install_node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that install and start the node exporter, with TLS and a password if monitoring is
     protected.
     """
@@ -117,14 +117,14 @@ def _node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]
     unit = PrometheusUnit(cluster.name, EXPORTER.program(settings.node_exporter), settings.node_port, TEXTFILES)
     unit = unit._replace(services=(ZOOKEEPER.service, MARATHON.service))  # the template adds those named mesos-*
     if not settings.node_exporter:
-        unit = unit._replace(mounts_flag=_mounts_flag(facts))
-    if access.password(cluster):
-        unit = unit._replace(web=f"{_web_flag(settings.node_exporter, facts)}={access.EXPORTER_WEB}")
+        unit = unit._replace(mounts_flag=_choose_mounts_flag(facts))
+    if access.metrics_password(cluster):
+        unit = unit._replace(web=f"{_choose_web_flag(settings.node_exporter, facts)}={access.EXPORTER_WEB}")
 
     # Only Prometheus has the password, so a protected exporter counts as ready when it answers 401.
-    question = get("127.0.0.1", str(settings.node_port), "/", tls=bool(unit.web))
+    question = make_request_command("127.0.0.1", str(settings.node_port), "/", tls=bool(unit.web))
     return [
-        *installation(EXPORTER, settings.node_exporter, NODE_EXPORTER, cluster, facts),
+        *install_software(EXPORTER, settings.node_exporter, NODE_EXPORTER, cluster, facts),
         Account(name=USER, home="/var/lib/prometheus"),
         Directory(path=TEXTFILES),
         _certificate_metrics(cluster, host),
@@ -134,17 +134,21 @@ def _node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]
     ]
 
 
-def _mounts_flag(facts: Facts) -> str:
+def _choose_mounts_flag(facts: Facts) -> str:
     """Return the name of the node exporter's flag for excluding mount points. Version 1.2 renamed it.
 
     The flag is needed to override the default of Debian's build, which leaves out disks below /mnt and /media.
     """
-    return "ignored-mount-points" if is_before(facts, debian=12, ubuntu=22) else "mount-points-exclude"
+    return "ignored-mount-points" if is_os_older_than(facts, debian=12, ubuntu=22) else "mount-points-exclude"
 
 
-def _web_flag(tarball: Tarball | None, facts: Facts) -> str:
+def _choose_web_flag(tarball: Tarball | None, facts: Facts) -> str:
     """Return the name of the node exporter's flag for its web configuration. Version 1.5 renamed it."""
-    is_old = re.search(r"exporter-1\.[0-4]\.", tarball.location) if tarball else is_before(facts, debian=12, ubuntu=23)
+    is_old = (
+        re.search(r"exporter-1\.[0-4]\.", tarball.location)
+        if tarball
+        else is_os_older_than(facts, debian=12, ubuntu=23)
+    )
     return "--web.config" if is_old else "--web.config.file"
 
 
@@ -154,7 +158,7 @@ def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
     The dates are those of the certificates that the same run installs. So a host that misses a renewal keeps reporting
     the old dates.
     """
-    expiries = certificate_expiry.declared(cluster, host)
+    expiries = certificate_expiry.list_declared_expiries(cluster, host)
     if not expiries:
         return FileReverted(path=CERTIFICATES)
     name = "mesosctl_certificate_expiry_timestamp_seconds"
@@ -163,9 +167,9 @@ def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
     return File(path=CERTIFICATES, content="\n".join(lines) + "\n", reread_by=(NODE_EXPORTER,))
 
 
-def _asker(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _install_metrics_poller(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources of the service `mesos-metrics`: its script, its unit, and the running service."""
-    questions = _questions(cluster, host)
+    questions = _build_poll_commands(cluster, host)
     assert questions
     return [
         File(path=SCRIPT, content=render(SCRIPT[1:], questions), mode="0755", notify=(ASKER,)),
@@ -174,13 +178,13 @@ def _asker(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     ]
 
 
-def _questions(cluster: Cluster, host: Host) -> Questions | None:
+def _build_poll_commands(cluster: Cluster, host: Host) -> Questions | None:
     """Return the commands that `mesos-metrics` runs on a host, or None if no service there needs to be polled."""
     srvr = mntr = ""
     if host.has(Role.ZOOKEEPER):
-        srvr, mntr = (zookeeper.answer(cluster, word) for word in ("srvr", "mntr"))
+        srvr, mntr = (zookeeper.build_four_letter_command(cluster, word) for word in ("srvr", "mntr"))
 
-    apache = {Role.MASTER: mesos.master_metrics, Role.AGENT: mesos.agent_metrics}
+    apache = {Role.MASTER: mesos.build_master_metrics_query, Role.AGENT: mesos.build_agent_metrics_query}
     snapshots = tuple(
         ask(cluster, host)
         for role, ask in apache.items()
@@ -190,16 +194,16 @@ def _questions(cluster: Cluster, host: Host) -> Questions | None:
     return Questions(srvr, mntr, snapshots, TEXTFILES) if srvr or snapshots else None
 
 
-def _prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _install_prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that install Prometheus, write and validate its configuration, and set up its service."""
     settings = cluster.settings(Monitoring)
     program = SERVER.program(settings.prometheus)
     promtool = f"{program.rpartition('/')[0]}/promtool"
-    web = f"--web.config.file={configuration.WEB}" if access.password(cluster) else ""
+    web = f"--web.config.file={configuration.WEB}" if access.metrics_password(cluster) else ""
     check = f"{promtool} check config {configuration.CONFIGURATION}"
 
     return [
-        *installation(SERVER, settings.prometheus, PROMETHEUS, cluster, facts),
+        *install_software(SERVER, settings.prometheus, PROMETHEUS, cluster, facts),
         Directory(
             path=settings.data_dir,
             mode="0750",
@@ -225,5 +229,5 @@ def _prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
             ),
         ),
         # It is not started here. `start-cluster` starts it after its targets, which it would otherwise report as down.
-        replace(ready_service(PROMETHEUS, ask_prometheus(cluster, "/-/ready"), 200, facts), start=False),
+        replace(ready_service(PROMETHEUS, build_prometheus_request(cluster, "/-/ready"), 200, facts), start=False),
     ]

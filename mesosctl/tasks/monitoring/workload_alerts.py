@@ -29,7 +29,7 @@ class WorkloadAlert(NamedTuple):
     """
 
 
-def _summary(what: str, command: str) -> str:
+def _format_summary(what: str, command: str) -> str:
     """Return an alert's text: what is wrong, the reason that Marathon gives, and the mesosctl command to run next."""
     return f"{what}: {{{{ $labels.reason }}}}. Next: mesosctl {command} {{{{ $labels.id }}}}"
 
@@ -42,7 +42,7 @@ WORKLOAD_ALERTS = (
         metric="instances_missing",
         severity="warning",
         minutes=3,
-        summary=_summary(f"The {_APP} lacks instances", "app show"),
+        summary=_format_summary(f"The {_APP} lacks instances", "app show"),
         held_by=("deploying", "crash_looping"),
     ),
     WorkloadAlert(
@@ -50,7 +50,7 @@ WORKLOAD_ALERTS = (
         metric="crash_looping",
         severity="critical",
         minutes=1,
-        summary=_summary(f"The {_APP} keeps crashing", "app logs"),
+        summary=_format_summary(f"The {_APP} keeps crashing", "app logs"),
         held_by=("deploying",),
     ),
     WorkloadAlert(
@@ -58,7 +58,7 @@ WORKLOAD_ALERTS = (
         metric="deploying_stuck",
         severity="warning",
         minutes=2,
-        summary=_summary(f"The deployment of the {_APP} is stuck", "app show"),
+        summary=_format_summary(f"The deployment of the {_APP} is stuck", "app show"),
         held_by=("deploying",),
     ),
     WorkloadAlert(
@@ -66,7 +66,7 @@ WORKLOAD_ALERTS = (
         metric="not_served",
         severity="critical",
         minutes=2,
-        summary=_summary(f"The {_APP} is not served", "app show"),
+        summary=_format_summary(f"The {_APP} is not served", "app show"),
         held_by=("serving_unconfirmed",),
     ),
     WorkloadAlert(
@@ -74,20 +74,20 @@ WORKLOAD_ALERTS = (
         metric="order_failing",
         severity="warning",
         minutes=3,  # by then the second attempt has failed too
-        summary=_summary(f"The {_APP} gets no new certificate", "app show"),
+        summary=_format_summary(f"The {_APP} gets no new certificate", "app show"),
     ),
     WorkloadAlert(
         name="JobFailed",
         metric="job_failing",
         severity="critical",
         minutes=0,
-        summary=_summary(f"The {_JOB} has failed", "job logs"),
+        summary=_format_summary(f"The {_JOB} has failed", "job logs"),
     ),
     WorkloadAlert(
         name="JobMissed",
         metric="job_missing",
         severity="warning",
         minutes=0,
-        summary=_summary(f"The {_JOB} has missed a run", "job history"),
+        summary=_format_summary(f"The {_JOB} has missed a run", "job history"),
     ),
 )

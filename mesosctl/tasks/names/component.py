@@ -18,13 +18,13 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Directory, FileReverted, Resource
-from mesosctl.shared.marathon_model.names_trouble import NamesTrouble, findings_of, may_lack_marathon
+from mesosctl.shared.marathon_model.names_trouble import NamesTrouble, may_lack_marathon, parse_findings
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural, printable
 from mesosctl.tasks.common import endpoint, runtime_programs
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.names import service
-from mesosctl.tasks.status import Description, Health, HostStatus, Probe, RoleState, asked
+from mesosctl.tasks.status import Description, Health, HostStatus, Probe, RoleState, select_role_statuses
 
 _SHOWN_PROBLEMS = 3
 _RESTART = "restart Docker on that host (drain it first, unless `docker info` shows live restore: its containers end)"
@@ -102,7 +102,7 @@ class Resolvers:
         if not self.resolving:
             return Description("not resolving", level="bad", missing=self.missing)
         more = len(self.problems) - _SHOWN_PROBLEMS
-        return Description.of(
+        return Description.from_health(
             self.healthy,
             f"{plural(self.apps, 'app')} and {plural(self.vips, 'VIP')} on {plural(self.resolving, 'agent')}",
             *map(printable, self.problems[:_SHOWN_PROBLEMS]),
@@ -114,7 +114,7 @@ class Resolvers:
 
 def ask(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the resolver's status report, but only if the resolver answers a DNS query."""
-    return f'! {service.resolves(cluster)} || tell names "$({service.REPORT})"\n'
+    return f'! {service.build_dns_check(cluster)} || tell names "$({service.REPORT})"\n'
 
 
 def read(answer: PrintedValues) -> ResolverState:
@@ -123,7 +123,7 @@ def read(answer: PrintedValues) -> ResolverState:
         report = json.loads(answer.first("names"))
     except ValueError:
         return ResolverState(resolving=False)
-    findings = tuple(ResolverFinding(code=code, message=message) for code, message in findings_of(report))
+    findings = tuple(ResolverFinding(code=code, message=message) for code, message in parse_findings(report))
     return ResolverState(
         resolving=True,
         apps=report["apps"],
@@ -137,7 +137,7 @@ def read(answer: PrintedValues) -> ResolverState:
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
     """Combine the states of all resolvers. Return None if there are none, or if not all hosts were queried."""
-    statuses = asked(cluster, Role.NAMES, hosts)
+    statuses = select_role_statuses(cluster, Role.NAMES, hosts)
     if not statuses:
         return None
 
@@ -165,14 +165,14 @@ def _is_symptom(resolvers: Resolvers, healths: Mapping[str, Health | None]) -> b
     return marathons is not None and not marathons.healthy and resolvers.only_lacks_marathon
 
 
-def _rollback_loss(cluster: Cluster) -> str:
+def _describe_rollback_loss(cluster: Cluster) -> str:
     return (
         "the previous version has no names: tasks will not resolve .mesos or reach VIPs; remove `names` from the "
         "inventory"
     )
 
 
-def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return what `mesosctl reset` has to remove as well, if mesosctl has ever set up the resolver on this host."""
     if service.FOLDER not in facts.ownership.paths:
         return []
@@ -193,9 +193,9 @@ COMPONENT = Component(
     memory_mb=lambda cluster: 96,
     # There is no log file: everything goes to the journal.
     log=lambda cluster: "/dev/null",
-    address=lambda cluster, host: endpoint(service.network_of(cluster.names).resolver, 53),
-    rollback_loss=_rollback_loss,
-    leftovers=_leftovers,
+    address=lambda cluster, host: endpoint(service.split_network(cluster.names).resolver, 53),
+    rollback_loss=_describe_rollback_loss,
+    leftovers=_list_leftovers,
     probe=Probe(
         title="Names",
         key="names",

@@ -103,7 +103,7 @@ class NamesNetwork(NamedTuple):
 
 
 @functools.cache
-def network_of(settings: Names) -> NamesNetwork:
+def split_network(settings: Names) -> NamesNetwork:
     """Split `names.network`: its lower half has the two addresses of the link, and its upper half the VIPs."""
     lower, upper = IPv4Network(settings.network).subnets()
     return NamesNetwork(str(lower[1]), str(lower[2]), str(upper))
@@ -112,7 +112,7 @@ def network_of(settings: Names) -> NamesNetwork:
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the packages, files and service that a host needs. If it no longer has the role `names`, remove them."""
     if not host.has(Role.NAMES):
-        return _removal(facts) if FOLDER in facts.ownership.paths else []
+        return _remove_service(facts) if FOLDER in facts.ownership.paths else []
 
     settings = cluster.names
     unit = NamesUnit(
@@ -125,19 +125,21 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     has_ufw = cluster.firewall is FirewallMode.MANAGED and bool(facts.firewall.ufw)
 
     return [
-        *balancers.of_service(cluster, Role.NAMES, facts),
+        *balancers.packages_for_role(cluster, Role.NAMES, facts),
         *([APPARMOR] if facts.family == "debian" else []),
         Directory(path=FOLDER, mode="0700"),
         Directory(path=settings.data_dir, mode="0700", service=SERVICE, key="names.data_dir", entries=DATA_ENTRIES),
-        File(path=SETTINGS_FILE, content=_settings(cluster), mode="0600", secret=True, reread_by=(SERVICE,)),
+        File(path=SETTINGS_FILE, content=_format_settings(cluster), mode="0600", secret=True, reread_by=(SERVICE,)),
         File(path=NETWORK_SCRIPT, content=network_script(settings, has_ufw=has_ufw), notify=(SERVICE,)),
         NETWORK,
         File(path=UNIT, content=render(UNIT[1:], unit), notify=(SERVICE,)),
-        Service(name=SERVICE, manager=facts.init, ready=f"[ -f {STATUS_FILE} ] && {resolves(cluster)}", start=False),
+        Service(
+            name=SERVICE, manager=facts.init, ready=f"[ -f {STATUS_FILE} ] && {build_dns_check(cluster)}", start=False
+        ),
     ]
 
 
-def _removal(facts: Facts) -> list[Resource]:
+def _remove_service(facts: Facts) -> list[Resource]:
     """Return the resources that remove the service, its network and its files."""
     return [
         ServiceRemoved(name=SERVICE, manager=facts.init),
@@ -147,7 +149,7 @@ def _removal(facts: Facts) -> list[Resource]:
     ]
 
 
-def resolves(cluster: Cluster) -> str:
+def build_dns_check(cluster: Cluster) -> str:
     """Return a shell command that succeeds if the resolver answers a query for `master.mesos`.
 
     The command sends a raw DNS packet with bash, because not every host has a DNS client such as dig.
@@ -155,14 +157,14 @@ def resolves(cluster: Cluster) -> str:
     # The packet has the id "mn", flags that ask for recursion, and one question for an A record. The response must
     # begin with the same id (6d 6e), followed by the flags of an authoritative answer without an error (85 80).
     query = r"mn\1\0\0\1\0\0\0\0\0\0\6master\5mesos\0\0\1\0\1"
-    ask = f"exec 3<>/dev/udp/{network_of(cluster.names).resolver}/53 && printf '{query}' >&3 && head -c 4 <&3"
+    ask = f"exec 3<>/dev/udp/{split_network(cluster.names).resolver}/53 && printf '{query}' >&3 && head -c 4 <&3"
     return f"timeout 5 bash -c {sh(ask)} 2>/dev/null | od -An -tx1 | grep -q '6d 6e 85 80'"
 
 
 @functools.cache
 def network_script(settings: Names, *, has_ufw: bool) -> str:
     """Return the script that sets up the network: network.sh, preceded by the variables that it needs."""
-    values = {"name": SERVICE, "network": settings.network, **network_of(settings)._asdict()}
+    values = {"name": SERVICE, "network": settings.network, **split_network(settings)._asdict()}
     values["ufw"] = "1" if has_ufw else ""
     head = " ".join(f"{name}={sh(value)}" for name, value in values.items())
     body = files("mesosctl.tasks.names").joinpath("network.sh").read_text()
@@ -170,7 +172,7 @@ def network_script(settings: Names, *, has_ufw: bool) -> str:
 
 
 @once_per_cluster
-def _settings(cluster: Cluster) -> str:
+def _format_settings(cluster: Cluster) -> str:
     """Return the content of the controller's settings.json, which is the same on all hosts."""
     settings, marathon = cluster.names, cluster.marathon
     scheme = "https" if marathon.https_only else "http"
@@ -179,27 +181,27 @@ def _settings(cluster: Cluster) -> str:
         "marathons": [
             f"{scheme}://{endpoint(host.address, marathon.client_port)}" for host in cluster.with_role(Role.MARATHON)
         ],
-        "login": _login(cluster),
+        "login": _marathon_login(cluster),
         "authorities": (cluster.mesos.tls and cluster.mesos.tls.ca) or "",
         "masters": [host.address for host in cluster.with_role(Role.MASTER)],
         "agents": [host.address for host in cluster.with_role(Role.AGENT)],
         "agent_port": cluster.mesos.agent.port,
         "work_dir": settings.data_dir,
         "run_dir": RUN_DIR,
-        "address": network_of(settings).resolver,
-        "vip_network": network_of(settings).vips,
+        "address": split_network(settings).resolver,
+        "vip_network": split_network(settings).vips,
         "namespace": SERVICE,
     }
     return json.dumps(document, indent=2) + "\n"
 
 
-def _login(cluster: Cluster) -> str:
+def _marathon_login(cluster: Cluster) -> str:
     """Return USER:PASSWORD with which the controller reads from Marathon, or "" if Marathon has no account for it.
 
     This is never Marathon's own admin password. An inventory in which that would be the only choice is rejected.
     """
     has_logins = cluster.vault and logins.flags(cluster, Role.MARATHON)
-    return f"{NAMES}:{cluster.vault.derived_passwords(NAMES)[0]}" if cluster.vault and has_logins else ""
+    return f"{NAMES}:{cluster.vault.derive_passwords(NAMES)[0]}" if cluster.vault and has_logins else ""
 
 
 def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
@@ -209,17 +211,17 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     if not can_run_haproxy(facts):
         message = "names need systemd and HAProxy 2.4: Debian 12, Ubuntu 22.04, RHEL 9 or later"
         yield Problem("names-system", (host.name,), message, "set names.enabled to false")
-    if message := network_conflict(cluster, facts):
+    if message := describe_network_conflict(cluster, facts):
         yield Problem(
             "names-network", (host.name,), message, "set names.network to a network that the hosts do not use"
         )
-    if message := port_conflict(cluster, facts):
+    if message := describe_port_conflict(cluster, facts):
         yield Problem("port-foreign", (host.name,), message, PORT_ADVICE)
 
 
-def port_conflict(cluster: Cluster, facts: Facts) -> str:
+def describe_port_conflict(cluster: Cluster, facts: Facts) -> str:
     """Return a message if another program already listens on port 53 of the resolver's address, and otherwise ""."""
-    resolver = network_of(cluster.names).resolver
+    resolver = split_network(cluster.names).resolver
     for server in facts.network.name_servers:
         if server.address in (*_ALL_ADDRESSES, resolver):
             where = resolver if server.address == resolver else "all addresses"
@@ -227,7 +229,7 @@ def port_conflict(cluster: Cluster, facts: Facts) -> str:
     return ""
 
 
-def network_conflict(cluster: Cluster, facts: Facts) -> str:
+def describe_network_conflict(cluster: Cluster, facts: Facts) -> str:
     """Return a message if `names.network` would hide one of the host's routes, and otherwise ""."""
     network = IPv4Network(cluster.names.network)
     for route in facts.network.routes:

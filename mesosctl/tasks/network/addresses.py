@@ -219,7 +219,7 @@ class AddressFinder:
 
     @cached_property
     def _configured_peers(self) -> set[str]:
-        return {address for facts in self._facts.values() for address in named_hosts.configured_peers(facts)}
+        return {address for facts in self._facts.values() for address in named_hosts.collect_configured_peers(facts)}
 
     def _keep_name(self, host: Host, resolved: Sequence[str]) -> ClusterAddress | None:
         """Return the host's name as its address, together with the IP addresses that it resolves to."""

@@ -27,7 +27,7 @@ class Hosts(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    return [Block(path="/etc/hosts", name="hosts", content=_names(cluster), reread_by=(ANY_SERVICE,))]
+    return [Block(path="/etc/hosts", name="hosts", content=_render_block(cluster), reread_by=(ANY_SERVICE,))]
 
 
 def has_line(host: Host) -> bool:
@@ -43,7 +43,7 @@ def has_line(host: Host) -> bool:
 
 
 @once_per_cluster
-def _names(cluster: Cluster) -> str:
+def _render_block(cluster: Cluster) -> str:
     """Return the text of the block, or "" if no host needs a line or the inventory turns `hosts_file` off."""
     entries = tuple((node.address, node.name) for node in cluster.hosts if has_line(node))
     return render("etc/hosts", Hosts(entries)) if cluster.hosts_file and entries else ""

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from mesosctl.model import Cluster
 from mesosctl.resources.types import Command
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.templates.filters import sh
 
 FOLDER = "/etc/apt/keyrings"
 LISTS = "/var/lib/apt/lists"
-_TEXT = "PGP PUBLIC KEY BLOCK"
+_ARMOR_LABEL = "PGP PUBLIC KEY BLOCK"
 # Shell code that moves a downloaded key into place. apt expects a file that ends in .asc to be ASCII-armored, so a
 # binary key, which many repositories offer, is converted. It is recognized by its first byte, OpenPGP's tag for a
 # public key. Anything else, such as a proxy's error page, is rejected here, because apt would later only report a
@@ -51,25 +51,27 @@ echo {note}
 )"""
 
 
-def signing_key(cluster: Cluster, name: str, *, address: str, path: str, revert: str, renews: bool = False) -> Command:
+def install_signing_key(
+    cluster: Cluster, name: str, *, address: str, path: str, revert: str, renews: bool = False
+) -> Command:
     """Return a resource that downloads the key at the URL `address` to `path`, unless the key is already there.
 
     `path` must be in `FOLDER` and end in .asc. `revert` is the shell command that removes the key again. With `renews`,
     the key is downloaded again once it has expired.
     """
-    check = f"grep -qs {sh(_TEXT)} {path}"
+    check = f"grep -qs {sh(_ARMOR_LABEL)} {path}"
     if renews:
         note = sh(f"note: the {name} has expired, and no newer one could be fetched, so apt cannot update that source")
-        download = _download(cluster, address, '"$_keys"/offered')
+        download = _build_download_command(cluster, address, '"$_keys"/offered')
         check += " && " + _IS_CURRENT.format(lists=LISTS, path=path, download=download, note=note)
 
-    apply = f"umask 022 && mkdir -p {FOLDER} && {_download(cluster, address, path)}"
+    apply = f"umask 022 && mkdir -p {FOLDER} && {_build_download_command(cluster, address, path)}"
     return Command(name=name, check=check, apply=apply, revert=revert)
 
 
-def _download(cluster: Cluster, address: str, path: str) -> str:
+def _build_download_command(cluster: Cluster, address: str, path: str) -> str:
     """Return shell code that downloads a key to `path` in ASCII armor, and fails if the download is not a key."""
-    variables = " ".join(f"{name}={sh(value)}" for name, value in environment(cluster))
+    variables = " ".join(f"{name}={sh(value)}" for name, value in list_package_manager_variables(cluster))
     error_message = sh(f"{address} is not a signing key: open it in a browser, and correct the address")
     fetch = f"{variables} /usr/lib/apt/apt-helper download-file {sh(address)} {path}.new || exit"
-    return fetch + _AS_TEXT.format(text=sh(_TEXT), new=f"{path}.new", path=path, wrong=error_message)
+    return fetch + _AS_TEXT.format(text=sh(_ARMOR_LABEL), new=f"{path}.new", path=path, wrong=error_message)

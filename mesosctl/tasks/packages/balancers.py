@@ -16,7 +16,7 @@ from collections.abc import Collection
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Packages, Resource
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.common.runtime_programs import INGRESS, NAMES
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.templates.filters import sh
@@ -32,12 +32,12 @@ _MASKED = "[ -L /run/systemd/system/unbound.service ]"
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the packages for all roles of a new host. For any other host, `packages_for_role` returns them."""
-    return _packages(cluster, set(filter(host.has, Role)), facts) if _come_first(facts) else []
+    return _install_packages(cluster, set(filter(host.has, Role)), facts) if _should_install_early(facts) else []
 
 
-def of_service(cluster: Cluster, role: Role, facts: Facts) -> list[Resource]:
+def packages_for_role(cluster: Cluster, role: Role, facts: Facts) -> list[Resource]:
     """Return the packages for the role `names` or `ingress`, unless `resources` has already returned them."""
-    return [] if _come_first(facts) else _packages(cluster, [role], facts)
+    return [] if _should_install_early(facts) else _install_packages(cluster, [role], facts)
 
 
 def acme_packages(cluster: Cluster) -> tuple[str, ...]:
@@ -45,7 +45,7 @@ def acme_packages(cluster: Cluster) -> tuple[str, ...]:
     return (ACME_CLIENT,) if cluster.settings(Ingress).acme else ()
 
 
-def _come_first(facts: Facts) -> bool:
+def _should_install_early(facts: Facts) -> bool:
     """Return whether a host uses apt and is new, so that the packages are installed before its other software.
 
     A host is new if no release of Mesos is unpacked on it. Neither service can run without one, so the stage that
@@ -54,15 +54,15 @@ def _come_first(facts: Facts) -> bool:
     return facts.package_manager == "apt" and not facts.releases
 
 
-def _packages(cluster: Cluster, roles: Collection[Role], facts: Facts) -> list[Resource]:
+def _install_packages(cluster: Cluster, roles: Collection[Role], facts: Facts) -> list[Resource]:
     if not facts.package_manager or not (Role.NAMES in roles or Role.INGRESS in roles):
         return []
-    resolver = _unbound(cluster, facts) if Role.NAMES in roles else []
+    resolver = _install_unbound(cluster, facts) if Role.NAMES in roles else []
     for_acme = acme_packages(cluster) if Role.INGRESS in roles else ()
-    return [*resolver, *_haproxy(cluster, facts, *for_acme)]
+    return [*resolver, *_install_haproxy(cluster, facts, *for_acme)]
 
 
-def _unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
+def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return the resources that install unbound without ever starting the units of its package.
 
     Those units would query the DNS root servers, and might make unbound the host's resolver. If the package was
@@ -76,7 +76,7 @@ def _unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
             apply=f"{{ systemctl is-enabled --quiet {_TIMER} 2>/dev/null || systemctl mask --runtime {_TIMER}; }} && "
             f"systemctl mask --runtime {_PACKAGE_UNITS}",
         ),
-        Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)),
+        Packages(names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster)),
         Command(
             name=f"unbound disabled in favour of {NAMES.service}",
             check=f"! recorded 'package unbound' || ! {{ {_MASKED} || starts_at_boot unbound; }}",
@@ -88,11 +88,13 @@ def _unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
     ]
 
 
-def _haproxy(cluster: Cluster, facts: Facts, *further_packages: str) -> list[Resource]:
+def _install_haproxy(cluster: Cluster, facts: Facts, *further_packages: str) -> list[Resource]:
     """Return the resources that install HAProxy and `further_packages`, and disable HAProxy's own unit."""
     names = ("haproxy", *further_packages)
     return [
-        Packages(names=names, manager=facts.package_manager, proxy=environment(cluster), may_go_early=True),
+        Packages(
+            names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster), may_go_early=True
+        ),
         # Debian starts a service when it installs its package. A HAProxy that mesosctl has not installed is left
         # running.
         Command(

@@ -10,16 +10,16 @@ import importlib.resources
 from mesosctl.model import Cluster
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.templates.filters import sh
 
 
-def renewal(cluster: Cluster, name: str, *, address: str) -> Command:
+def renew_signing_key(cluster: Cluster, name: str, *, address: str) -> Command:
     """Return a resource that replaces an expired key once the URL `address` offers it with a later expiry date.
 
     It does nothing on a host without gpg. The shell functions are in rpm_key.sh.
     """
-    exports = "".join(f"export {variable}={sh(value)}\n" for variable, value in environment(cluster))
+    exports = "".join(f"export {variable}={sh(value)}\n" for variable, value in list_package_manager_variables(cluster))
     functions = without_comments(importlib.resources.files(__package__).joinpath("rpm_key.sh").read_text())
     head = f"{exports}address={sh(address)}\n{functions}"
     return Command(name=name, check=f'({head}[ -z "$(outdated)" ])', apply=f"({head}renew)")

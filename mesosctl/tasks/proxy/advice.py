@@ -15,7 +15,7 @@ def warnings(cluster: Cluster) -> list[str]:
     if not proxy.configured:
         return []
 
-    messages = no_proxy.warnings(cluster)
+    messages = no_proxy.list_warnings(cluster)
     if proxy.http and not proxy.https:
         messages.append("proxy.https is not set, so Docker will reach registries without the proxy; set it too")
 

@@ -44,13 +44,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if host.has(Role.AGENT) and SERVICE in facts.enabled:
         # Releases up to 0.4 changed the file without restarting the agent, so a running agent may have old variables.
         # The command itself does nothing: it only notifies the service, which restarts it.
-        check = f'{functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'
+        check = f'{read_shell_functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'
         desired.append(Command(name=_RUNNING, check=check, apply=":", notify=(SERVICE,)))
     return desired
 
 
 @functools.cache
-def functions() -> str:
+def read_shell_functions() -> str:
     """Return the shell functions of agent.sh."""
     script = importlib.resources.files(__package__).joinpath("agent.sh").read_text()
     return f"profile={PROFILE}\n{without_comments(script)}"
@@ -58,7 +58,7 @@ def functions() -> str:
 
 @once_per_cluster
 def _render_container_variables(cluster: Cluster) -> str:
-    return json.dumps(dict(proxy_url.variables(cluster)), indent=2) + "\n"
+    return json.dumps(dict(proxy_url.list_variables(cluster)), indent=2) + "\n"
 
 
 # This tool has no `SettingsReader`, because `proxy show` reads these settings from the running agent

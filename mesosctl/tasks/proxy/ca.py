@@ -26,16 +26,16 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return []
 
     anchors = {_anchor_name(pem): pem for pem in cluster.proxy.authorities}
-    head = f"names={quote(' '.join(anchors))}\n{_functions()}"
+    head = f"names={quote(' '.join(anchors))}\n{_read_shell_functions()}"
     write_anchors = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
 
     command = FileCommand(
         name="the proxy's certificate authority" if anchors else "removal of the proxy's certificate authority",
         check=f"{head}is_as_declared",
         apply=f"{head}{write_anchors}update_store",
-        revert=f"names=\n{_functions()}update_store",
+        revert=f"names=\n{_read_shell_functions()}update_store",
         revert_if='[ -e "$S/proxy-ca" ]',
-        notify=_readers(cluster, host, facts),
+        notify=_list_services_to_notify(cluster, host, facts),
     )
     return [command]
 
@@ -44,7 +44,7 @@ def _anchor_name(pem: str) -> str:
     return f"mesosctl-proxy-{hashlib.sha256(pem.encode()).hexdigest()[:16]}"
 
 
-def _readers(cluster: Cluster, host: Host, facts: Facts) -> tuple[str, ...]:
+def _list_services_to_notify(cluster: Cluster, host: Host, facts: Facts) -> tuple[str, ...]:
     """Return what must be restarted or refreshed after the trust store changes. "apt-lists" is apt's package index."""
     readers = ["apt-lists"] if facts.package_manager == "apt" else []
 
@@ -57,5 +57,5 @@ def _readers(cluster: Cluster, host: Host, facts: Facts) -> tuple[str, ...]:
 
 
 @functools.cache
-def _functions() -> str:
+def _read_shell_functions() -> str:
     return without_comments(importlib.resources.files(__package__).joinpath("ca.sh").read_text())

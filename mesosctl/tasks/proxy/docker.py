@@ -51,7 +51,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     # Docker reads the proxy only at its start. A host that is no longer an agent restarts it to remove the proxy.
     if host.has(Role.AGENT) or facts.docker_engine.running:
-        desired += restart.resources(facts, fails_tasks=containers.fail_with_engine(cluster, host))
+        desired += restart.resources(facts, fails_tasks=containers.has_tasks_that_fail_on_restart(cluster, host))
     return desired
 
 
@@ -93,11 +93,11 @@ def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) 
 
     drop_in_changes = isinstance(file, File) and present != file.content
     if drop_in_changes:
-        desired.append(docker_nodes.unit_reload(facts.docker_engine.service))
+        desired.append(docker_nodes.reload_systemd(facts.docker_engine.service))
 
-    nodes_change = docker_nodes.exceptions_in(present) != docker_nodes.exceptions_in(file.content)
+    nodes_change = docker_nodes.parse_no_proxy(present) != docker_nodes.parse_no_proxy(file.content)
     if nodes_change and facts.docker_engine.running:
-        desired.append(docker_nodes.announcement())
+        desired.append(docker_nodes.make_postponement_note())
     return desired
 
 
@@ -105,8 +105,8 @@ def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) 
 def _render_drop_in(cluster: Cluster) -> str:
     return render(
         DROP_IN,
-        proxy_url.urls(cluster.proxy),
-        no_proxy=no_proxy.for_docker(cluster),
+        proxy_url.make_urls(cluster.proxy),
+        no_proxy=no_proxy.format_for_docker(cluster),
         node_count=len(no_proxy.nodes_for_docker(cluster)),
     )
 
@@ -116,8 +116,8 @@ def _render_environment(cluster: Cluster, *, export: bool) -> str:
     """Return the text of our block. With `export` it is for a shell, and otherwise for systemd."""
     return render(
         SYSCONFIG,
-        proxy_url.urls(cluster.proxy),
-        no_proxy=no_proxy.for_docker(cluster),
+        proxy_url.make_urls(cluster.proxy),
+        no_proxy=no_proxy.format_for_docker(cluster),
         node_count=len(no_proxy.nodes_for_docker(cluster)),
         export=export,
     )
@@ -126,14 +126,14 @@ def _render_environment(cluster: Cluster, *, export: bool) -> str:
 def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the settings that `proxy show` expects the daemon to report, by key."""
     urls = list_shown_urls(cluster)
-    return {"HTTPProxy": urls["http"], "HTTPSProxy": urls["https"], "NoProxy": no_proxy.for_docker(cluster)}
+    return {"HTTPProxy": urls["http"], "HTTPSProxy": urls["https"], "NoProxy": no_proxy.format_for_docker(cluster)}
 
 
 def _waits_for_restart(cluster: Cluster, files: ProxyFiles, key: str, value: str, declared: str) -> bool:
     """Whether Docker's file is as declared, and the running daemon differs from it only in the list of nodes."""
     if key != "NoProxy":
         return False
-    is_written = any(",".join(docker_nodes.exceptions_in(text)) == declared for text in files.docker.values())
+    is_written = any(",".join(docker_nodes.parse_no_proxy(text)) == declared for text in files.docker.values())
     return is_written and docker_nodes.may_add_only_nodes(cluster, value.split(","))
 
 

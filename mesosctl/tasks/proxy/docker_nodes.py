@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from mesosctl.model import Cluster
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.common import no_proxy
-from mesosctl.tasks.common.notes import note
+from mesosctl.tasks.common.notes import make_note
 from mesosctl.templates.filters import sh
 
 WAITS = "Docker is not restarted: the change to the nodes in its NO_PROXY waits for its next restart"
@@ -25,7 +25,7 @@ _LIST = re.compile(r"""^[^#\n]*\bNO_PROXY=["']?([^"'\s]*)""", re.MULTILINE)
 _COUNT = re.compile(r"^# Nodes at the end of NO_PROXY: (\d+)\.", re.MULTILINE)
 
 
-def exceptions_in(text: str) -> list[str]:
+def parse_no_proxy(text: str) -> list[str]:
     """Return the entries of NO_PROXY in the text of a file that mesosctl has written for Docker."""
     match = _LIST.search(text)
     return match[1].split(",") if match and match[1] else []
@@ -33,12 +33,12 @@ def exceptions_in(text: str) -> list[str]:
 
 def differs_only_in_nodes(cluster: Cluster, present: str, desired: str) -> bool:
     """Return whether the `present` and the `desired` text of a file are the same, except perhaps for the nodes."""
-    if not cluster.proxy.no_proxy.nodes or _other_settings(present) != _other_settings(desired):
+    if not cluster.proxy.no_proxy.nodes or _list_other_settings(present) != _list_other_settings(desired):
         return False
 
-    entries = exceptions_in(present)
+    entries = parse_no_proxy(present)
     if count := _COUNT.search(present):
-        return tuple(entries[: -int(count[1])]) == no_proxy.declared(cluster)
+        return tuple(entries[: -int(count[1])]) == no_proxy.list_declared(cluster)
     return may_add_only_nodes(cluster, entries)  # releases up to 0.5 wrote no comment
 
 
@@ -47,17 +47,17 @@ def may_add_only_nodes(cluster: Cluster, entries: Sequence[str]) -> bool:
 
     Any name or address could have been a node when the list was written, but a network could not.
     """
-    declared = no_proxy.declared(cluster)
+    declared = no_proxy.list_declared(cluster)
     has_further_networks = any("/" in entry for entry in entries[len(declared) :])
     return cluster.proxy.no_proxy.nodes and tuple(entries[: len(declared)]) == declared and not has_further_networks
 
 
-def announcement() -> Resource:
+def make_postponement_note() -> Resource:
     """Return the note that tells the operator that Docker has not been restarted."""
-    return note("nodes in Docker's NO_PROXY", WAITS)
+    return make_note("nodes in Docker's NO_PROXY", WAITS)
 
 
-def unit_reload(service: str) -> Resource:
+def reload_systemd(service: str) -> Resource:
     """Return the resource that runs `systemctl daemon-reload` if Docker's drop-in has changed.
 
     Without it, the next restart of Docker would still use the old drop-in.
@@ -68,6 +68,6 @@ def unit_reload(service: str) -> Resource:
     return Command(name="systemd's copy of Docker's drop-in", check=check, apply="systemctl daemon-reload")
 
 
-def _other_settings(text: str) -> list[str]:
+def _list_other_settings(text: str) -> list[str]:
     """Return the lines of a file without comments, and with the value of NO_PROXY removed."""
     return [line for line in _LIST.sub("NO_PROXY=", text).splitlines() if line and not line.startswith("#")]

@@ -16,7 +16,7 @@ from mesosctl.facts.proxy import ProxyFiles
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, File, FileReverted, Resource
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.common import no_proxy, proxy_url
 from mesosctl.tasks.proxy import socat
 from mesosctl.tasks.proxy.tool import (
@@ -48,7 +48,7 @@ def _build_gitconfig_block(cluster: Cluster) -> Block:
     if not url or not proxy.tools.git:
         return Block(path=GITCONFIG, name="proxy", content="")
 
-    direct = tuple(dict.fromkeys([*no_proxy.exact(cluster), *proxy.no_proxy.domains]))
+    direct = tuple(dict.fromkeys([*no_proxy.list_exact_hosts(cluster), *proxy.no_proxy.domains]))
     content = render(GITCONFIG, address=proxy_url.with_login(proxy, url), gitproxy=GITPROXY, direct=direct)
     return Block(path=GITCONFIG, name="proxy", content=content)
 
@@ -63,10 +63,10 @@ def _build_gitproxy_files(cluster: Cluster, *, socat_may_be_old: bool) -> list[R
 
     content = render(
         GITPROXY,
-        host=bracketed(url.host),
+        host=bracket_ipv6(url.host),
         port=url.port,
         login_file=GITPROXY_LOGIN if proxy.username else "",
-        hosts=no_proxy.exact(cluster),
+        hosts=no_proxy.list_exact_hosts(cluster),
         domains=proxy.no_proxy.domains,
         socat_may_be_old=socat_may_be_old,
     )
@@ -76,12 +76,12 @@ def _build_gitproxy_files(cluster: Cluster, *, socat_may_be_old: bool) -> list[R
 
     # socat sends the file as it is: a newline at its end would be part of the password. Like /etc/gitconfig, it has to
     # be readable by whoever calls git.
-    return [script, File(path=GITPROXY_LOGIN, content=proxy_url.login(proxy), secret=True)]
+    return [script, File(path=GITPROXY_LOGIN, content=proxy_url.format_login(proxy), secret=True)]
 
 
 def _find_login_warnings(cluster: Cluster) -> list[str]:
     """Return a warning for each way in which git or socat would garble the proxy's login."""
-    login = proxy_url.login(cluster.proxy)
+    login = proxy_url.format_login(cluster.proxy)
     messages = []
     if not login.isascii():
         messages.append("socat 1.7 garbles credentials with non-ASCII characters, so the proxy will refuse git://")

@@ -23,27 +23,27 @@ def proxy_for(address: str, *, http: str, https: str, no_proxy: str) -> str:
         return ""
 
     rules = [rule.strip().lower() for rule in no_proxy.split(",")]
-    return "" if any(rule and _matches(rule, host, port) for rule in rules) else proxy
+    return "" if any(rule and _matches_rule(rule, host, port) for rule in rules) else proxy
 
 
 def _is_loopback(host: str) -> bool:
-    address = _address(host)
+    address = _parse_ip_address(host)
     return address is not None and address.is_loopback
 
 
-def _address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+def _parse_ip_address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
     try:
         return ipaddress.ip_address(text.strip("[]"))
     except ValueError:
         return None
 
 
-def _matches(rule: str, host: str, port: int) -> bool:
+def _matches_rule(rule: str, host: str, port: int) -> bool:
     """Return whether one entry of NO_PROXY matches a host and port."""
     if rule == "*":
         return True
 
-    address = _address(host)
+    address = _parse_ip_address(host)
     if "/" in rule:
         try:
             return address is not None and address in ipaddress.ip_network(rule, strict=False)
@@ -58,8 +58,8 @@ def _matches(rule: str, host: str, port: int) -> bool:
             return False
         rule = name
 
-    if _address(rule) is not None:
-        return _address(rule) == address
+    if _parse_ip_address(rule) is not None:
+        return _parse_ip_address(rule) == address
 
     rule = rule.removeprefix("*") if rule.startswith("*.") else rule
     return host.endswith(rule) if rule.startswith(".") else host == rule or host.endswith(f".{rule}")

@@ -33,11 +33,11 @@ from mesosctl.templates import render
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return each user's settings.xml, with our proxies merged into it."""
-    maven_users = users.on_host(cluster, facts)
+    maven_users = users.find_on_host(cluster, facts)
     if not _is_on(cluster):
         return [FileReverted(path=_settings_path(user)) for user in maven_users]
 
-    broken_files = unmergeable(cluster, facts)  # a safety check reports these
+    broken_files = find_unmergeable_files(cluster, facts)  # a safety check reports these
     desired: list[Resource] = []
     for user in maven_users:
         if _settings_path(user) not in broken_files:
@@ -45,13 +45,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return desired
 
 
-def unmergeable(cluster: Cluster, facts: Facts) -> dict[str, str]:
+def find_unmergeable_files(cluster: Cluster, facts: Facts) -> dict[str, str]:
     """Return the paths of the settings.xml files that cannot be merged into, each with the reason."""
     if not _is_on(cluster):
         return {}
 
     reasons = {}
-    for user in users.on_host(cluster, facts):
+    for user in users.find_on_host(cluster, facts):
         path = _settings_path(user)
         try:
             maven_settings.merge(facts.files.get(path, ""), "")
@@ -90,7 +90,7 @@ def _merge_our_proxies(cluster: Cluster, existing: str) -> str:
         proxies=proxies,
         username=proxy.username or "",
         password=proxy_url.password(proxy),
-        non_proxy_hosts=no_proxy.for_java(cluster),
+        non_proxy_hosts=no_proxy.format_for_java(cluster),
     )
     return maven_settings.merge(existing, elements.rstrip("\n"))
 
@@ -101,7 +101,7 @@ def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     for scheme, url in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
         if url:
             settings[scheme] = f"{url.host}:{url.port}"
-            settings[f"{scheme}.nonProxyHosts"] = no_proxy.for_java(cluster)
+            settings[f"{scheme}.nonProxyHosts"] = no_proxy.format_for_java(cluster)
     return settings
 
 

@@ -37,7 +37,7 @@ class _Tag:
 
 
 @dataclass(slots=True)
-class _Found:
+class _Positions:
     """Where `<settings>`, the first `<proxies>` and mesosctl's own `<proxy>` elements are in a file."""
 
     root: _Tag | None = None
@@ -57,14 +57,14 @@ def merge(existing: str, proxies: str) -> str:
     except UnicodeEncodeError:
         raise InvalidSettings("the file is not UTF-8") from None
 
-    places = _find(data)
+    places = _locate_elements(data)
     text = f"\n{proxies}".encode()
     if places.proxies:
         edits = [(start, end, b"") for start, end in places.ours]
-        edits.append(_inside(data, places.proxies, text, b"\n  </proxies>"))
+        edits.append(_insert_after_start_tag(data, places.proxies, text, b"\n  </proxies>"))
     elif places.root:
         block = b"\n  <proxies>" + text + b"\n  </proxies>"
-        edits = [_inside(data, places.root, block, b"\n</settings>")]
+        edits = [_insert_after_start_tag(data, places.root, block, b"\n</settings>")]
     else:
         raise InvalidSettings("the document element is not <settings>")
 
@@ -87,7 +87,7 @@ def active_proxies(settings: str | bytes) -> dict[str, list[dict[str, str]]]:
     return proxies
 
 
-def _inside(data: bytes, tag: _Tag, text: bytes, close: bytes) -> tuple[int, int, bytes]:
+def _insert_after_start_tag(data: bytes, tag: _Tag, text: bytes, close: bytes) -> tuple[int, int, bytes]:
     """Return the edit (start, end, replacement) that inserts `text` right after a start tag.
 
     A self-closing tag is turned into a pair of tags, for which `close` is the end tag.
@@ -98,33 +98,33 @@ def _inside(data: bytes, tag: _Tag, text: bytes, close: bytes) -> tuple[int, int
     return tag.start, tag.end, opened + text + close
 
 
-def _find(data: bytes) -> _Found:
+def _locate_elements(data: bytes) -> _Positions:
     """Parse a settings.xml, and return the byte offsets that `merge` needs. Raise InvalidSettings if it is
     malformed.
     """
-    places = _Found()
+    places = _Positions()
     stack: list[str] = []
     starts: list[int] = []
     id_parts: list[str] = []
     # The text was decoded as UTF-8, whatever its XML declaration says.
     parser = expat.ParserCreate("utf-8")
 
-    def begin(name: str, attributes: dict[str, str]) -> None:
+    def on_start_tag(name: str, attributes: dict[str, str]) -> None:
         at = parser.CurrentByteIndex
         stack.append(name)
         starts.append(at)
         if stack == ["settings"]:
-            places.root = _tag(data, at)
+            places.root = _scan_start_tag(data, at)
         elif stack == ["settings", "proxies"] and places.proxies is None:
-            places.proxies = _tag(data, at)
+            places.proxies = _scan_start_tag(data, at)
         elif stack == ["settings", "proxies", "proxy"]:
             id_parts.clear()
 
-    def text(characters: str) -> None:
+    def on_text(characters: str) -> None:
         if stack == ["settings", "proxies", "proxy", "id"]:
             id_parts.append(characters)
 
-    def end(name: str) -> None:
+    def on_end_tag(name: str) -> None:
         start = starts.pop()
         if stack == ["settings", "proxies", "proxy"] and "".join(id_parts).strip() in IDS:
             close = data.index(b">", parser.CurrentByteIndex) + 1
@@ -132,9 +132,9 @@ def _find(data: bytes) -> _Found:
             places.ours.append((start - blank, close))
         stack.pop()
 
-    parser.StartElementHandler = begin
-    parser.CharacterDataHandler = text
-    parser.EndElementHandler = end
+    parser.StartElementHandler = on_start_tag
+    parser.CharacterDataHandler = on_text
+    parser.EndElementHandler = on_end_tag
     try:
         parser.Parse(data, True)
     except expat.ExpatError as error:
@@ -142,7 +142,7 @@ def _find(data: bytes) -> _Found:
     return places
 
 
-def _tag(data: bytes, start: int) -> _Tag:
+def _scan_start_tag(data: bytes, start: int) -> _Tag:
     """Return the start tag that begins at the offset `start`. A `>` inside a quoted attribute does not end it."""
     quote, at = 0, start
     while quote or data[at] != ord(">"):

@@ -55,7 +55,7 @@ def apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
     proxy = cluster.proxy
     if not proxy.configured or not proxy.tools.packages:
         return ""
-    return render(APT_CONF, proxy_url.urls(proxy), direct=no_proxy.for_apt(cluster, source_hosts))
+    return render(APT_CONF, proxy_url.make_urls(proxy), direct=no_proxy.list_for_apt(cluster, source_hosts))
 
 
 @once_per_cluster
@@ -72,7 +72,7 @@ def _list_declared_for_apt(cluster: Cluster, files: ProxyFiles) -> dict[str, str
     """Return the settings that `proxy show` expects apt to have. `DIRECT` lists the hosts that bypass the proxy."""
     settings = {f"Acquire::{scheme}::Proxy": url for scheme, url in list_shown_urls(cluster).items()}
     if cluster.proxy.http:
-        settings["DIRECT"] = " ".join(no_proxy.for_apt(cluster, files.apt_hosts))
+        settings["DIRECT"] = " ".join(no_proxy.list_for_apt(cluster, files.apt_hosts))
     return settings
 
 
@@ -87,7 +87,7 @@ def _find_excuse_for_apt(cluster: Cluster, target: str) -> str:
     """
     if is_address(target):
         return excuse_networks(cluster, target)
-    return "" if target in no_proxy.exact(cluster) else "this tool supports domains only for its own sources"
+    return "" if target in no_proxy.list_exact_hosts(cluster) else "this tool supports domains only for its own sources"
 
 
 def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:

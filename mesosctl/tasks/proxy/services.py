@@ -19,14 +19,14 @@ from mesosctl.tasks.monitoring import alertmanager as alertmanager_service
 from mesosctl.tasks.sections.ingress import Ingress
 
 
-def agent(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def agent_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the agent's service, so that it restarts if its proxy variables have changed."""
     if not (host.has(Role.AGENT) and _may_run(mesos_service.AGENT, facts)):
         return []
-    return [mesos_service.agent(cluster, host, facts)]
+    return [mesos_service.agent_service(cluster, host, facts)]
 
 
-def ingress(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def ingress_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the settings file of an ingress that orders certificates through the proxy.
 
     The settings refer to certificate files, so those that the host does not have yet are returned too.
@@ -34,13 +34,13 @@ def ingress(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not (host.has(Role.INGRESS) and cluster.settings(Ingress).acme and ingress_service.SERVICE in facts.enabled):
         return []
 
-    missing = ingress_service.certificates(cluster, host).keys() - facts.ownership.paths
+    missing = ingress_service.build_certificate_files(cluster, host).keys() - facts.ownership.paths
     paths = {*missing, ingress_service.SETTINGS_FILE}
     declared = ingress_service.resources(cluster, host, facts)
     return [resource for resource in declared if isinstance(resource, File) and resource.path in paths]
 
 
-def alertmanager(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def alertmanager_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the configuration and the service of Alertmanager, which calls webhooks through the proxy."""
     if not (alertmanager_service.runs_on(cluster, host) and alertmanager_service.SERVICE in facts.enabled):
         return []

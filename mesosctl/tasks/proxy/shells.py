@@ -39,13 +39,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 @once_per_cluster
 def _render_profile(cluster: Cluster) -> str:
-    return render(PROFILE, proxy_url.urls(cluster.proxy), no_proxy=no_proxy.for_environment(cluster))
+    return render(PROFILE, proxy_url.make_urls(cluster.proxy), no_proxy=no_proxy.format_for_environment(cluster))
 
 
 def list_variables(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the declared variables in lower case, as `proxy show` prints them."""
     variables = {f"{scheme}_proxy": url for scheme, url in list_shown_urls(cluster).items()}
-    return variables | {"no_proxy": no_proxy.for_environment(cluster)}
+    return variables | {"no_proxy": no_proxy.format_for_environment(cluster)}
 
 
 _SHOW = r"""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Packages, Resource
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 
 TITLE = "socat"
 READS_LOGIN_FILE_SINCE = {"debian": 11, "ubuntu": 22}
@@ -19,7 +19,14 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     git_uses_proxy = (proxy.http or proxy.https) and proxy.tools.git
     if not git_uses_proxy or not facts.package_manager:
         return []
-    return [Packages(names=("socat",), manager=facts.package_manager, proxy=environment(cluster), may_go_early=True)]
+    return [
+        Packages(
+            names=("socat",),
+            manager=facts.package_manager,
+            proxy=list_package_manager_variables(cluster),
+            may_go_early=True,
+        )
+    ]
 
 
 def may_be_old(facts: Facts) -> bool:

@@ -57,7 +57,7 @@ def excuse_networks(cluster: Cluster, target: str) -> str:
 
     The reason applies to an IP address that `no_proxy` covers only with a network. For any other target, return "".
     """
-    if is_address(target) and target not in no_proxy.exact(cluster):
+    if is_address(target) and target not in no_proxy.list_exact_hosts(cluster):
         return "this tool supports only addresses, not networks"
     return ""
 

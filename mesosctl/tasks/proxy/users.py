@@ -8,10 +8,10 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.common import User, user_of
-from mesosctl.tasks.common.notes import note
+from mesosctl.tasks.common.notes import make_note
 
 
-def on_host(cluster: Cluster, facts: Facts) -> list[User]:
+def find_on_host(cluster: Cluster, facts: Facts) -> list[User]:
     """Return the users of `proxy.users` that exist on a host."""
     return [user_of(facts, name) for name in cluster.proxy.users if _exists(name, facts)]
 
@@ -24,7 +24,7 @@ def missing_user_notes(cluster: Cluster, facts: Facts) -> list[Resource]:
     missing = [name for name in cluster.proxy.users if not _exists(name, facts)]
     if not missing or not cluster.proxy.configured:
         return []
-    return [note("users with proxy settings", f"proxy.users: there is no user {', '.join(missing)} here")]
+    return [make_note("users with proxy settings", f"proxy.users: there is no user {', '.join(missing)} here")]
 
 
 def _exists(name: str, facts: Facts) -> bool:

@@ -37,7 +37,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         Block(path=WGETRC, name="proxy", content=wgetrc),
         Block(path=WGET2RC, name="proxy", content=wget2rc),
     ]
-    for user in users.on_host(cluster, facts):
+    for user in users.find_on_host(cluster, facts):
         path = f"{user.home}/.wgetrc"
         blocks.append(Block(path=path, name="proxy", content=wgetrc, mode="0600", owner=user.name, group=user.group))
     return blocks
@@ -45,7 +45,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 @once_per_cluster
 def _render_wgetrc(cluster: Cluster) -> str:
-    return render(WGETRC, proxy_url.urls(cluster.proxy), no_proxy=no_proxy.for_environment(cluster))
+    return render(WGETRC, proxy_url.make_urls(cluster.proxy), no_proxy=no_proxy.format_for_environment(cluster))
 
 
 @once_per_cluster
@@ -62,7 +62,7 @@ def _render_wget2rc(cluster: Cluster) -> str:
         WGET2RC,
         http=str(proxy.http or ""),
         https=str(proxy.https or ""),
-        no_proxy=no_proxy.for_environment(cluster),
+        no_proxy=no_proxy.format_for_environment(cluster),
         username=username,
         password=password,
     )

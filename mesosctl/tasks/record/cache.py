@@ -20,17 +20,17 @@ from pathlib import Path
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, folders, learned
 from mesosctl.model.known_hosts import KnownHosts, known_name
-from mesosctl.model.private_files import state_folder, write_private
+from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.record import (
     Record,
-    diverged,
-    folder_with_id,
+    find_diverged_copies,
+    find_folder_with_id,
     format_record,
-    known_routes,
     merge_records,
     read_cached,
+    read_known_routes,
 )
-from mesosctl.model.state import ClusterState, lines_of, namesakes
+from mesosctl.model.state import ClusterState, list_folders_named, read_lines_or_empty
 from mesosctl.security import users, vault
 from mesosctl.tasks.record import certificates, recall
 
@@ -42,33 +42,35 @@ def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
 
     state, copies = ClusterState(cluster.state_dir), recall.list_known_records(cluster, facts)
     # If the copies have diverged, keep the cached one as it is. It may be the only evidence of that.
-    if not diverged(copies):
-        keep(cluster, max(copies, key=lambda copy: (len(copy.changes), copy.revision)))
-    users.keep(cluster)
+    if not find_diverged_copies(copies):
+        store_record(cluster, max(copies, key=lambda copy: (len(copy.changes), copy.revision)))
+    users.store_users(cluster)
 
     # Update the vault only if the hosts trust this machine's CA, or no CA yet. Otherwise the vault may belong to
     # another cluster.
     trusted = {authority for host in facts.values() for authority in host.identity.authorities}
     if cluster.vault and (not trusted or trusted & set(cluster.vault.authorities)):
-        with state_folder(state):
+        with lock_state_folder(state):
             stored = vault.read(state)
             current = certificates.merge_current_vault(cluster, stored, facts)
             if current and current != stored:
                 vault.write(state, current)
 
 
-def keep(cluster: Cluster, record: Record) -> None:
+def store_record(cluster: Cluster, record: Record) -> None:
     """Cache a revision of the record that a server has, and add its members' SSH host keys to the local known_hosts.
 
     The inventory's path is also added to the list of inventories that use this state folder.
     """
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         if read_cached(state) != record:
             write_private(state.learned, learned.as_text(record.learned))
             write_private(state.record, f"{format_record(record)}\n")
-        _add_lines(state.known_hosts, _list_missing_host_keys(cluster, record, KnownHosts(state.known_hosts)))
-        _add_lines(state.inventories, [os.path.realpath(cluster.path)])
+        _append_missing_lines(
+            state.known_hosts, _list_missing_host_keys(cluster, record, KnownHosts(state.known_hosts))
+        )
+        _append_missing_lines(state.inventories, [os.path.realpath(cluster.path)])
         state.imported.unlink(missing_ok=True)
 
 
@@ -87,40 +89,40 @@ def adopt_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster
     if not re.fullmatch(r"\w[\w.-]*", record.name):
         return None
 
-    candidates = chain(namesakes(record.name)[:1], folders.further(record.name))
-    unused = (state for state in candidates if not (known_routes(state) or state.secrets.exists()))
-    state = folder_with_id(record.name, [record.id]) or next(unused)
+    candidates = chain(list_folders_named(record.name)[:1], folders.generate_further_folders(record.name))
+    unused = (state for state in candidates if not (read_known_routes(state) or state.secrets.exists()))
+    state = find_folder_with_id(record.name, [record.id]) or next(unused)
     return replace(cluster, name=record.name, state_dir=state.folder)
 
 
-def remember(cluster: Cluster) -> None:
+def store_learned(cluster: Cluster) -> None:
     """Store what `resolve_cluster` has learned from the hosts, such as addresses and ZooKeeper ids.
 
     Commands that contact no host read it from there.
     """
     state = ClusterState(cluster.state_dir)
     if learned.read(state) != cluster.origins.learned:
-        with state_folder(state):
+        with lock_state_folder(state):
             write_private(state.learned, learned.as_text(cluster.origins.learned))
 
 
-def forget(cluster: Cluster) -> None:
+def delete_record(cluster: Cluster) -> None:
     """Delete the cached record after a reset of all hosts, so that another cluster can have the name."""
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         state.record.unlink(missing_ok=True)
 
 
-def machine(cluster: Cluster, *, create: bool = False) -> str:
+def read_machine_token(cluster: Cluster, *, create: bool = False) -> str:
     """Return the random token that marks this machine's changes in the record (`Author.machine`).
 
     If the machine has no token yet, return "", or with `create` make one.
     """
     state = ClusterState(cluster.state_dir)
-    if create and not lines_of(state.machine):
-        with state_folder(state):
+    if create and not read_lines_or_empty(state.machine):
+        with lock_state_folder(state):
             write_private(state.machine, f"{secrets.token_hex(8)}\n")
-    return "".join(lines_of(state.machine))
+    return "".join(read_lines_or_empty(state.machine))
 
 
 def _list_missing_host_keys(cluster: Cluster, record: Record, known: KnownHosts) -> list[str]:
@@ -140,7 +142,7 @@ def _list_missing_host_keys(cluster: Cluster, record: Record, known: KnownHosts)
     return lines
 
 
-def _add_lines(path: Path, lines: list[str]) -> None:
-    present = lines_of(path)
+def _append_missing_lines(path: Path, lines: list[str]) -> None:
+    present = read_lines_or_empty(path)
     if added := [line for line in lines if line not in present]:
         write_private(path, "".join(f"{line}\n" for line in (*present, *added)))

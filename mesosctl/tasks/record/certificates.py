@@ -17,7 +17,7 @@ from mesosctl.model.record import Record
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import Vault, fingerprint, merge_revocations
 from mesosctl.security import held, vault, vault_merge
-from mesosctl.security.secured import secured
+from mesosctl.security.secured import apply_vault
 from mesosctl.tasks import identity
 from mesosctl.tasks.record import members, recall
 from mesosctl.tasks.sections.ingress import Ingress
@@ -39,12 +39,12 @@ def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> 
 
     # If the CA's key is on another machine but no host trusts the CA yet, it can simply be replaced by a new one.
     if not current.signer and _no_host_trusts_a_ca(cluster, facts):
-        current = vault.with_new_authority(current, cluster)
+        current = vault.replace_ca(current, cluster)
 
     # Renaming comes first, or a renamed host would count as one that has left, and lose its certificate.
     current = vault.rename_holders(current, members.find_new_names(cluster, facts))
     current = vault.add_missing_secrets(current, cluster, cluster.settings(Ingress).domains)
-    return cluster if current == cluster.vault else secured(cluster, current)
+    return cluster if current == cluster.vault else apply_vault(cluster, current)
 
 
 def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str, Facts]) -> Vault | None:
@@ -58,7 +58,7 @@ def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str,
             current = master_vault
         # An unrelated vault may belong to another cluster. It is ignored here, and a safety check refuses the run.
         elif vault_merge.are_related(current, master_vault):
-            current = vault_merge.merged(current, master_vault, may_replace=True)
+            current = vault_merge.merge_vaults(current, master_vault, may_replace=True)
 
     if not (current and cluster.record):
         return current
@@ -69,11 +69,13 @@ def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str,
     else:
         # The record has never been stored. Before records existed, clusters that shared a state folder revoked each
         # other's hosts in it. So a revocation of a certificate that is still installed is a mistake, and is dropped.
-        in_use = {fingerprint(held.identity_in(pem).certificate) for files in installed.values() for pem in files.own}
+        in_use = {
+            fingerprint(held.parse_identity(pem).certificate) for files in installed.values() for pem in files.own
+        }
         genuine = (revocation for revocation in current.revoked if in_use.isdisjoint(revocation.certificates))
         current = replace(current, revoked=merge_revocations(cluster.record.revoked, genuine))
 
-    return held.with_held(current, installed)
+    return held.adopt_held_certificates(current, installed)
 
 
 def _keep_recorded_certificates(current: Vault, record: Record) -> Vault:

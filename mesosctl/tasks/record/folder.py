@@ -16,17 +16,17 @@ from pathlib import Path
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, folders
-from mesosctl.model.private_files import state_folder, write_private
-from mesosctl.model.record import folder_with_id, read_cached
-from mesosctl.model.state import ClusterState, is_noted, lines_of, namesakes
+from mesosctl.model.private_files import lock_state_folder, write_private
+from mesosctl.model.record import find_folder_with_id, read_cached
+from mesosctl.model.state import ClusterState, is_noted, list_folders_named, read_lines_or_empty
 from mesosctl.shared.durable_folders import sync_folder
 from mesosctl.tasks import identity
 from mesosctl.tasks.earlier_releases import without_record
 from mesosctl.tasks.record import recall
-from mesosctl.tasks.ssh.keys import key_of
+from mesosctl.tasks.ssh.keys import extract_key
 
 
-def other_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
+def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
     """Return the servers of the other cluster that the state folder belongs to.
 
     The result is empty if the folder belongs to this cluster or is unused. The best evidence is the folder's cached
@@ -35,21 +35,23 @@ def other_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
     state = ClusterState(cluster.state_dir)
     own_routes = {*folders.server_routes(cluster), *cluster.lost_hosts}
     if cached := read_cached(state):
-        return set() if cached.id in _ids(cluster, facts) or cached.routes & own_routes else cached.routes
+        return (
+            set() if cached.id in _collect_cluster_ids(cluster, facts) or cached.routes & own_routes else cached.routes
+        )
 
     if any(identity.own_addresses(host) for host in facts.values()):
         # The folder is older than cluster records and cannot be judged, because all servers may have changed since.
         return set()
 
-    if listed_servers := set(lines_of(state.members)):
+    if listed_servers := set(read_lines_or_empty(state.members)):
         return set() if listed_servers & own_routes else listed_servers
-    certified = without_record.certified_servers(state) if cluster.vault else set()
+    certified = without_record.read_certified_servers(state) if cluster.vault else set()
     return set() if certified & {alias for host in cluster.hosts for alias in host.aliases} else certified
 
 
 def is_in_doubt(cluster: Cluster) -> bool:
     """Return whether the state folder looks like another cluster's, so that the hosts have to be asked."""
-    return bool(other_servers(cluster, {}))
+    return bool(find_foreign_servers(cluster, {}))
 
 
 def is_rebuilt(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
@@ -66,10 +68,13 @@ def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     A cluster that is being rebuilt inherits the folder instead, unless only other inventories have used it.
     """
     state = ClusterState(cluster.state_dir)
-    if not (recall.select_server_facts(cluster, facts) and other_servers(cluster, facts)):
+    if not (recall.select_server_facts(cluster, facts) and find_foreign_servers(cluster, facts)):
         return False
 
-    cached, silent = read_cached(state), folders.routes(host for host in cluster.hosts if host.name not in facts)
+    cached, silent = (
+        read_cached(state),
+        folders.collect_routes(host for host in cluster.hosts if host.name not in facts),
+    )
     if cached and any(member.route in silent for member in cached.members):
         # That member has not answered, and might have the same cluster id as the folder.
         return False
@@ -78,24 +83,26 @@ def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     return not (may_inherit and is_rebuilt(cluster, facts))
 
 
-def move(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
+def move_to_own_folder(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
     """Give the cluster its own state folder, and return its path. Raise MesosctlError if it cannot be written.
 
     This is an existing folder with the hosts' cluster id if there is one, and otherwise a new folder. The cluster's
     servers are written into it, and by that list the inventory finds it from now on.
     """
     servers = "".join(f"{server}\n" for server in sorted(folders.server_routes(cluster)))
-    with state_folder(namesakes(cluster.name)[0]):
-        if existing := folder_with_id(cluster.name, _ids(cluster, facts)):
+    with lock_state_folder(list_folders_named(cluster.name)[0]):
+        if existing := find_folder_with_id(cluster.name, _collect_cluster_ids(cluster, facts)):
             write_private(existing.members, servers)
             return existing.folder
 
-        target = next(state.folder for state in folders.further(cluster.name) if not state.folder.exists())
+        target = next(
+            state.folder for state in folders.generate_further_folders(cluster.name) if not state.folder.exists()
+        )
         # Build the folder elsewhere and rename it, so that it appears complete or not at all.
         with tempfile.TemporaryDirectory(dir=target.parent, prefix=".") as scratch:
             new = ClusterState(Path(scratch) / target.name)
             new.folder.mkdir(mode=0o700)
-            for path in filter(Path.exists, _taken_along(cluster, facts)):
+            for path in filter(Path.exists, _list_files_to_copy(cluster, facts)):
                 write_private(new.folder / path.name, path.read_bytes())
             write_private(new.members, servers)
             new.folder.rename(target)
@@ -103,7 +110,7 @@ def move(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
         return target
 
 
-def _taken_along(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Path]:
+def _list_files_to_copy(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Path]:
     """Yield the paths in the old state folder that belong to this cluster too. They need not exist.
 
     The vault is copied if the hosts trust its CA, and the SSH keys if the hosts accept the operator key. A rebuilt
@@ -111,19 +118,21 @@ def _taken_along(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Path]
     """
     state, rebuilt = ClusterState(cluster.state_dir), is_rebuilt(cluster, facts)
     trusted = {authority for host in facts.values() for authority in host.identity.authorities}
-    accepted = {key_of(line) for host in facts.values() for lines in host.ssh.operator_keys.values() for line in lines}
+    accepted = {
+        extract_key(line) for host in facts.values() for lines in host.ssh.operator_keys.values() for line in lines
+    }
 
     yield state.known_hosts
     if rebuilt:
         yield from (state.users, state.secret_keys)
     if rebuilt or (cluster.vault and trusted & set(cluster.vault.authorities)):
         yield from (state.secrets, state.authorities, state.password)
-    if key_of(cluster.keys.operator_public) in accepted:
+    if extract_key(cluster.keys.operator_public) in accepted:
         yield from (state.operator_key, state.operator_public, state.borrowed_key)
         yield from (state.node_key, state.node_public, state.replaced_keys)
 
 
-def _ids(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
+def _collect_cluster_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
     """Return every cluster id that the hosts have reported."""
     ids = {host.identity.record.id for host in facts.values() if host.identity.record}
     return ids | {copy.id for copy in recall.list_server_records(cluster, facts)}

@@ -15,8 +15,8 @@ from typing import Any
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role, Ssh
 from mesosctl.model.addresses import AddressKind, ClusterAddress
-from mesosctl.model.record import Author, Member, Record, RecordedChange, by_address
-from mesosctl.tasks.earlier_releases.named_hosts import configured_peers
+from mesosctl.model.record import Author, Member, Record, RecordedChange, sort_by_address
+from mesosctl.tasks.earlier_releases.named_hosts import collect_configured_peers
 from mesosctl.tasks.identity import own_addresses
 
 
@@ -32,7 +32,7 @@ def plan_members(
     known = {*record.roles, *find_new_entries(cluster, facts).values()}
     # The record has never been stored, so the cluster may already have hosts that only its configuration mentions.
     if not record.revision:
-        known.update(address for host_facts in facts.values() for address in configured_peers(host_facts))
+        known.update(address for host_facts in facts.values() for address in collect_configured_peers(host_facts))
 
     def build_member(host: Host) -> Member:
         proved = host.host_keys if host.name in facts else ()
@@ -45,7 +45,7 @@ def plan_members(
         )
 
     hosts = (host for host in cluster.hosts if host.name in reached or host.entry in known)
-    return by_address(build_member(host) for host in hosts if host.roles)
+    return sort_by_address(build_member(host) for host in hosts if host.roles)
 
 
 def find_unlisted(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Member]:
@@ -103,7 +103,7 @@ def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]
         if member.address in before:
             users_now.setdefault(before[member.address].user, []).append(member.user)
 
-    def as_recorded(member: Member) -> Member:
+    def with_recorded_user(member: Member) -> Member:
         if member.address not in before:
             return member
 
@@ -111,7 +111,7 @@ def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]
         has_peers = len(users_now[user]) > 1 or len(present) == 1  # the only host cannot become unlisted
         return member.with_user(user) if has_peers and len(set(users_now[user])) == 1 else member
 
-    return tuple(map(as_recorded, present))
+    return tuple(map(with_recorded_user, present))
 
 
 def find_successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[Member, Host]]:

@@ -52,7 +52,7 @@ def add_unrecorded_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Clus
 
     listed = {*cluster.lost_hosts, *(alias for host in cluster.hosts for alias in host.aliases)}
     listed.update(members.find_former_addresses(cluster, facts))
-    record = without_record.with_members(cluster.record, select_server_facts(cluster, facts), listed)
+    record = without_record.add_configured_members(cluster.record, select_server_facts(cluster, facts), listed)
     return cluster if record == cluster.record else replace(cluster, record=record)
 
 
@@ -105,7 +105,7 @@ def _merge_newest_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Record
     """Merge all known copies of the record, or make an empty one, and add the revocations of earlier releases."""
     known = list_known_records(cluster, facts)
     record = merge_records(known) if known else Record(id=_choose_cluster_id(cluster, facts), name=cluster.name)
-    return without_record.with_revocations(record, select_server_facts(cluster, facts))
+    return without_record.add_server_revocations(record, select_server_facts(cluster, facts))
 
 
 def _choose_cluster_id(cluster: Cluster, facts: Mapping[str, Facts]) -> str:

@@ -17,14 +17,14 @@ from dataclasses import replace
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.record import Author, Record, format_record
-from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.model.state import ClusterState, read_lines_or_empty
 from mesosctl.model.vault import Issued, Vault, fingerprint
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Resource
 from mesosctl.security import vault
 from mesosctl.tasks import identity
 from mesosctl.tasks.record import edition, members, recall
-from mesosctl.tasks.ssh.keys import key_of
+from mesosctl.tasks.ssh.keys import extract_key
 from mesosctl.templates.filters import sh
 
 RECORD, PASSWORDS = f"{STATE_DIR}/record.json", f"{STATE_DIR}/passwords.json"
@@ -41,7 +41,10 @@ def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Aut
     record = cluster.record
     assert record
 
-    revoked_keys = {*record.revoked_keys, *map(key_of, lines_of(ClusterState(cluster.state_dir).replaced_keys))}
+    revoked_keys = {
+        *record.revoked_keys,
+        *map(extract_key, read_lines_or_empty(ClusterState(cluster.state_dir).replaced_keys)),
+    }
     record = replace(record, revoked_keys=tuple(sorted(revoked_keys)))
 
     if configures:
@@ -63,7 +66,7 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
     # ZooKeeper's servers have no use for the operators' password, so they keep the passwords only if there is no
     # master.
     keeps_passwords = host.has(Role.MASTER) or (is_server and not cluster.with_role(Role.MASTER))
-    passwords = vault.for_masters(cluster.vault) if cluster.vault and keeps_passwords else ""
+    passwords = vault.format_for_masters(cluster.vault) if cluster.vault and keeps_passwords else ""
 
     desired: list[Resource] = []
     if is_server and present.copy != record:

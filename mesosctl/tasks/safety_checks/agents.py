@@ -15,14 +15,14 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
-from mesosctl.problems import Problem, merged
-from mesosctl.support.text import plural, some
+from mesosctl.problems import Problem, merge_problems
+from mesosctl.support.text import list_some, plural
 from mesosctl.tasks.mesos import agent_identity, offered, tarball
 from mesosctl.tasks.mesos.agent_identity import Fate, Reconfiguration
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.mesos.security import DOWNGRADE
 from mesosctl.tasks.mesos.service import is_on
-from mesosctl.tasks.safety_checks.machines import line_for
+from mesosctl.tasks.safety_checks.machines import format_inventory_line
 
 IDENTITY = "agent-identity"
 DRAIN = (
@@ -60,19 +60,21 @@ REMOVED = AgentChange(
 )
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield all refusals about agents. An `AgentChange` is refused only if it would really cost tasks or volumes."""
     agents = (host for host in cluster.with_role(Role.AGENT) if host.name in facts)
-    yield from merged(problem for host in agents for problem in _identity(cluster, host, facts[host.name]))
-    yield from _frameworks(cluster, facts)
+    yield from merge_problems(
+        problem for host in agents for problem in _check_identity(cluster, host, facts[host.name])
+    )
+    yield from _check_framework_authentication(cluster, facts)
 
-    for change, names in _hosts_by_change(cluster, facts).items():
-        if losses := _losses(change, [facts[name].mesos for name in names]):
+    for change, names in _group_hosts_by_change(cluster, facts).items():
+        if losses := _describe_losses(change, [facts[name].mesos for name in names]):
             what = ". ".join((change.what, *losses))
             yield Problem(change.id, tuple(names), what, change.fix, may_be_accepted=True)
 
 
-def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+def _check_identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Yield a refusal if an agent could not keep its id, its persistent volumes or its running tasks.
 
     `agent_identity` decides the agent's `Fate` under its new flags. An agent that has neither tasks nor volumes may
@@ -82,7 +84,7 @@ def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
         return
 
     flags, hosts = agent_flags(cluster, host, facts), (host.name,)
-    change = agent_identity.reconfiguration(cluster, host, facts, flags)
+    change = agent_identity.plan_reconfiguration(cluster, host, facts, flags)
 
     if change.fate is Fate.SEPARATED:
         fix = (
@@ -90,47 +92,47 @@ def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
             "become a new agent. The tasks and volumes of the original are not affected"
         )
         yield Problem(IDENTITY, hosts, change.reason, fix, may_be_accepted=True)
-    elif dropped := _dropped_disks(facts, flags):
+    elif dropped := _find_dropped_disks(facts, flags):
         text = f"the agent would lose {', '.join(dropped)}, where it has persistent volumes"
         fix = "keep that disk and its type, or first destroy the apps that `mesosctl volume list` shows on it"
         yield Problem(IDENTITY, hosts, text, fix)
     elif change.former_name and agent_identity.holds_volumes(facts):
-        yield _under_former_name(cluster, host, change, "it has persistent volumes")
+        yield _refuse_renamed_agent(cluster, host, change, "it has persistent volumes")
     elif change.fate is Fate.RENEWED and agent_identity.holds_volumes(facts):
         text = f"this change needs a new agent, which would not have its persistent volumes: {change.reason}"
         fix = "undo the change, or save the volumes that `mesosctl volume list` shows there and destroy their apps"
-        yield Problem(IDENTITY, hosts, text, _with_policy(cluster, change, fix))
+        yield Problem(IDENTITY, hosts, text, _add_policy_advice(cluster, change, fix))
     elif change.fate is not Fate.STAYS and facts.mesos.tasks:
-        yield not_drained(cluster, host, change)
+        yield refuse_undrained_agent(cluster, host, change)
 
 
-def _under_former_name(cluster: Cluster, host: Host, change: Reconfiguration, obstacle: str) -> Problem:
+def _refuse_renamed_agent(cluster: Cluster, host: Host, change: Reconfiguration, obstacle: str) -> Problem:
     """Return the refusal for an agent whose name and address have both changed.
 
     The usual advice to drain it would not work, because the inventory no longer has the agent that the masters know.
     """
-    line = line_for(cluster, host, change.former_name)
+    line = format_inventory_line(cluster, host, change.former_name)
     fix = "keep that name for one run, and it keeps its id and its volumes. No task survives a new address"
     return Problem(IDENTITY, (host.name,), f"{change.reason}, and {obstacle}", f"{fix}. Write: {line}")
 
 
-def _dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
+def _find_dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
     """Return the data disks that are in use, and that the new `flags` omit or list with another type."""
     assert facts.mesos.agent is not None
-    before, now = (offered.amounts(version.get("resources", "")) for version in (facts.mesos.agent.flags, flags))
+    before, now = (offered.parse_amounts(version.get("resources", "")) for version in (facts.mesos.agent.flags, flags))
     gone = {offered.disk_path(name) for name in before.keys() - now.keys()}
-    return [disk for disk in agent_identity.reserved_disks(facts) if disk in gone]
+    return [disk for disk in agent_identity.list_reserved_disks(facts) if disk in gone]
 
 
-def not_drained(cluster: Cluster, host: Host, change: Reconfiguration) -> Problem:
+def refuse_undrained_agent(cluster: Cluster, host: Host, change: Reconfiguration) -> Problem:
     """Return the refusal for an agent that still has tasks, which would not survive the change."""
     if change.former_name:
-        return _under_former_name(cluster, host, change, "it was not drained")
+        return _refuse_renamed_agent(cluster, host, change, "it was not drained")
     text = f"the agent is not drained, and its tasks would not survive this change: {change.reason}"
-    return Problem(IDENTITY, (host.name,), text, _with_policy(cluster, change, DRAIN))
+    return Problem(IDENTITY, (host.name,), text, _add_policy_advice(cluster, change, DRAIN))
 
 
-def _with_policy(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
+def _add_policy_advice(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
     """Return the advice `fix`. If another `reconfiguration_policy` could avoid the problem, suggest that first."""
     if change.fate is Fate.RENEWED and cluster.can(Capability.RECONFIGURE_AGENTS):
         return f"remove reconfiguration_policy from the agent's flags, so that it keeps its id; or {fix}"
@@ -139,7 +141,7 @@ def _with_policy(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
     return fix
 
 
-def _hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[AgentChange, list[str]]:
+def _group_hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[AgentChange, list[str]]:
     """Return each change that threatens tasks, with the names of its hosts. Agents that have never run are skipped."""
     groups: dict[AgentChange, list[str]] = {}
     for host in cluster.hosts:
@@ -149,25 +151,25 @@ def _hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[Agent
         if not host.has(Role.AGENT):
             groups.setdefault(REMOVED, []).append(host.name)
         # Skip a host that is a copy of another: the tasks in its checkpoints belong to the original.
-        elif not agent_identity.copied_from(cluster, host, agent):
-            for change in _changes(cluster, host, facts[host.name]):
+        elif not agent_identity.find_clone_source(cluster, host, agent):
+            for change in _find_harmful_changes(cluster, host, facts[host.name]):
                 groups.setdefault(change, []).append(host.name)
     return groups
 
 
-def _losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]:
+def _describe_losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]:
     """Return one sentence about the tasks and one about the volumes that a change would cost, if there are any."""
     losses = []
     tasks = [task for agent in agents for task in (agent.grouped if change.only_grouped else agent.tasks)]
     if tasks:
-        losses.append(f"These tasks would end: {some(tasks, 'tasks')}")
+        losses.append(f"These tasks would end: {list_some(tasks, 'tasks')}")
     volumes = sum(agent.volumes for agent in agents)
     if volumes and change.id == "agent-work-dir":
         losses.append(f"{plural(volumes, 'persistent volume')} would be lost")
     return losses
 
 
-def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange]:
+def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange]:
     """Yield the changes to an agent's flags that running tasks would not survive.
 
     These are a new work_dir, settings by which the agent finds its containers, TLS, and authentication.
@@ -183,21 +185,21 @@ def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange
         )
         return
 
-    if not agent_identity.reconfiguration(cluster, host, facts, agent_flags(cluster, host, facts)).former_name:
+    if not agent_identity.plan_reconfiguration(cluster, host, facts, agent_flags(cluster, host, facts)).former_name:
         # An agent with a former name is already reported by `_check_identity`.
-        yield from _containers(host, facts, now)
+        yield from _find_container_changes(host, facts, now)
 
     if is_on(before, "LIBPROCESS_SSL_ENABLED") != is_on(now, "LIBPROCESS_SSL_ENABLED") and not is_on(now, DOWNGRADE):
         switched = "on" if is_on(now, "LIBPROCESS_SSL_ENABLED") else "off"
         yield AgentChange(
             "agent-tls",
             f"TLS would be switched {switched}, but running executors would keep using the old protocol",
-            STEP_BY_STEP if _has_steps(cluster) else LATER,
+            STEP_BY_STEP if _can_secure_step_by_step(cluster) else LATER,
         )
 
     required_login, requires_login = (is_on(flags, "authenticate_http_readwrite") for flags in (before, now))
     # An agent that has a `jwt_secret_key` gives every executor a token, whether or not it requires one.
-    if _newly(before, now, "authenticate_http_executors") and not before.get("jwt_secret_key"):
+    if _is_turned_on(before, now, "authenticate_http_executors") and not before.get("jwt_secret_key"):
         yield AgentChange("agent-authentication", "executors will need a token, and the running ones have none", LATER)
     elif required_login != requires_login and not is_on(before, DOWNGRADE):
         # A running executor does not start or stop sending a token when its agent's settings change.
@@ -210,7 +212,7 @@ def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange
         )
 
 
-def _frameworks(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_framework_authentication(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield one refusal if tasks are running and the masters would begin to require credentials from frameworks.
 
     A framework without a credential could then not reconnect.
@@ -222,14 +224,17 @@ def _frameworks(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
             continue
 
         now = master_flags(cluster, host)
-        if any(_newly(before.flags, now, flag) for flag in ("authenticate_frameworks", "authenticate_http_frameworks")):
+        if any(
+            _is_turned_on(before.flags, now, flag)
+            for flag in ("authenticate_frameworks", "authenticate_http_frameworks")
+        ):
             yield Problem(
                 "framework-authentication",
                 (),
                 "frameworks will need a credential. Those without one could not reconnect, and their "
-                f"tasks would end after their failover timeout. Tasks now: {some(tasks, 'tasks')}",
+                f"tasks would end after their failover timeout. Tasks now: {list_some(tasks, 'tasks')}",
                 STEP_BY_STEP
-                if _has_steps(cluster)
+                if _can_secure_step_by_step(cluster)
                 else "give every framework a credential from mesos.authentication.credentials, then accept the change; "
                 "or set mesos.authentication.frameworks: false",
                 may_be_accepted=True,
@@ -237,7 +242,7 @@ def _frameworks(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
             return
 
 
-def _has_steps(cluster: Cluster) -> bool:
+def _can_secure_step_by_step(cluster: Cluster) -> bool:
     """Return whether `mesosctl secure` could make the change without losing tasks.
 
     It cannot with Apache Mesos, whose executors do not adapt to a new way of reaching their agent.
@@ -245,11 +250,11 @@ def _has_steps(cluster: Cluster) -> bool:
     return bool(cluster.secure) and cluster.can(Capability.SECURE_WHILE_RUNNING)
 
 
-def _newly(before: Mapping[str, str], now: Mapping[str, str], flag: str) -> bool:
+def _is_turned_on(before: Mapping[str, str], now: Mapping[str, str], flag: str) -> bool:
     return is_on(now, flag) and not is_on(before, flag)
 
 
-def _containers(host: Host, facts: Facts, now: Mapping[str, str]) -> Iterator[AgentChange]:
+def _find_container_changes(host: Host, facts: Facts, now: Mapping[str, str]) -> Iterator[AgentChange]:
     """Yield one change that lists the new settings with which the agent and its containers would lose each other."""
     assert facts.mesos.agent is not None
     runtime, before = facts.mesos.agent.runtime, facts.mesos.agent.flags
@@ -258,7 +263,7 @@ def _containers(host: Host, facts: Facts, now: Mapping[str, str]) -> Iterator[Ag
     has_moved = host.place is not None and before.get("ip") not in facts.network.addresses
 
     changed = []
-    removed_containerizers = _names(before, "containerizers") - _names(now, "containerizers")
+    removed_containerizers = _parse_names(before, "containerizers") - _parse_names(now, "containerizers")
     if removed_containerizers:
         changed.append(f"no containerizer {', '.join(sorted(removed_containerizers))}")
     if now.get("recover") == "cleanup" and before.get("recover") != "cleanup":
@@ -277,6 +282,6 @@ def _containers(host: Host, facts: Facts, now: Mapping[str, str]) -> Iterator[Ag
         yield AgentChange("agent-containers", f"the agent would lose its containers: {'; '.join(changed)}")
 
 
-def _names(flags: Mapping[str, str], flag: str) -> set[str]:
+def _parse_names(flags: Mapping[str, str], flag: str) -> set[str]:
     """Return the names in a comma-separated flag. The default is "mesos", as for `containerizers`."""
     return {name.strip() for name in flags.get(flag, "mesos").split(",") if name.strip()}

@@ -17,10 +17,10 @@ from datetime import UTC, datetime, timedelta
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import OBTAIN, OBTAIN_KEY, Authority, Vault, authorities
+from mesosctl.model.vault import OBTAIN, OBTAIN_KEY, Authority, Vault, parse_authorities
 from mesosctl.problems import Problem, Severity
-from mesosctl.security.vault import RENEWED, needed
-from mesosctl.support.text import some
+from mesosctl.security.vault import RENEW_BEFORE_EXPIRY, list_needed_certificates
+from mesosctl.support.text import list_some
 from mesosctl.tasks import identity
 from mesosctl.tasks.sections.ingress import Ingress
 
@@ -38,9 +38,9 @@ Trusted = Mapping[str, Sequence[Authority]]
 """The CAs that each host trusts, by host name."""
 
 
-def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
     """Refuse a run if this machine is out of date, or else if some hosts use a CA that this machine does not know."""
-    if refusal := out_of_date(cluster, trusted):
+    if refusal := check_machine_is_current(cluster, trusted):
         yield refusal
     elif vault := cluster.vault:
         known = {*(authority.fingerprint for authority in vault.authorities), *vault.retired}
@@ -56,7 +56,7 @@ def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
             )
 
 
-def behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
+def find_hosts_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
     """Return the hosts that still use a CA which a rotation has replaced, as after a return to a snapshot.
 
     The result is empty if no server uses a current CA. Then it is this machine that differs from the cluster.
@@ -69,17 +69,17 @@ def behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
     return hosts if has_current_server else ()
 
 
-def out_of_date(cluster: Cluster, trusted: Trusted) -> Problem | None:
+def check_machine_is_current(cluster: Cluster, trusted: Trusted) -> Problem | None:
     """Return a refusal if this machine's inventory or secrets do not match the CAs that the hosts trust, or else
     None.
     """
-    own_cas = set(authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
+    own_cas = set(parse_authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
     secured = {name: host_cas for name, host_cas in trusted.items() if host_cas}
     if not secured:
         return None
 
     if cluster.vault:
-        return _outdated_vault(cluster, cluster.vault, own_cas, secured)
+        return _check_vault_is_current(cluster, cluster.vault, own_cas, secured)
 
     # The inventory does not have `secure: true`. That is fine if its own `mesos.tls.ca` has all CAs that the hosts
     # trust.
@@ -97,10 +97,12 @@ def out_of_date(cluster: Cluster, trusted: Trusted) -> Problem | None:
         )
 
     what = "this machine is out of date: the cluster is secured, but the inventory is not"
-    return Problem(CLUSTER_SECURED, (), what, _newer_inventory(cluster), may_be_accepted=True)
+    return Problem(CLUSTER_SECURED, (), what, _advise_newer_inventory(cluster), may_be_accepted=True)
 
 
-def _outdated_vault(cluster: Cluster, vault: Vault, own_cas: set[Authority], trusted: Trusted) -> Problem | None:
+def _check_vault_is_current(
+    cluster: Cluster, vault: Vault, own_cas: set[Authority], trusted: Trusted
+) -> Problem | None:
     """Return a refusal if this machine's vault is missing, outdated or another cluster's, or else None.
 
     The servers decide which CA is the cluster's. Other hosts decide only if no server trusts any CA. The vault is
@@ -124,7 +126,7 @@ def _outdated_vault(cluster: Cluster, vault: Vault, own_cas: set[Authority], tru
         what = "this machine does not have the cluster's certificates and passwords"
         masters = [host.name for host in cluster.with_role(Role.MASTER)]
         if masters and trusted.keys().isdisjoint(masters):
-            what += f", and could not read them from a master ({some(masters, 'in all')})"
+            what += f", and could not read them from a master ({list_some(masters, 'in all')})"
             fix = f"check that a master is up and that you can log in to it, and try again. Otherwise {OBTAIN}"
     elif is_known:
         what = "this machine is out of date: another one has rotated the cluster's certificates and passwords"
@@ -138,7 +140,7 @@ def _outdated_vault(cluster: Cluster, vault: Vault, own_cas: set[Authority], tru
     return Problem(CLUSTER_SECRETS, (), what, fix)
 
 
-def unseen(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:
+def check_secrets_may_be_generated(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:
     """Refuse to generate secrets if this machine has none and has reached no server, since the cluster may have
     some.
     """
@@ -154,25 +156,25 @@ def unseen(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:
         )
 
 
-def without_key(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
+def check_certificates_can_be_issued(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
     """Refuse a run if some of these hosts urgently need a new certificate, and this machine lacks the CA's key."""
-    if urgent := _beyond_this_machine(cluster, hosts, URGENT):
+    if urgent := _find_unrenewable_hosts(cluster, hosts, URGENT):
         yield Problem(AUTHORITY_KEY, urgent, f"needs a new certificate, and {_NO_KEY}", OBTAIN_KEY)
 
 
-def postponed(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
+def warn_of_postponed_work(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
     """Yield warnings about an unfinished rotation, and about renewals that need a machine with the CA's key."""
-    yield from (replace(problem, severity=Severity.WARNING) for problem in rotation_without_key(cluster))
+    yield from (replace(problem, severity=Severity.WARNING) for problem in check_rotation_can_continue(cluster))
     if cluster.vault and cluster.vault.rotating and cluster.vault.newest.authority.key:
         what, fix = "a rotation is unfinished", "to finish it, run: mesosctl secure --rotate"
         yield Problem(AUTHORITY_KEY, (), what, fix, severity=Severity.WARNING)
-    if due := _beyond_this_machine(cluster, hosts, RENEWED):
+    if due := _find_unrenewable_hosts(cluster, hosts, RENEW_BEFORE_EXPIRY):
         what = f"its certificate is due for renewal, but {_NO_KEY}"
         fix = "run `mesosctl bootstrap` on a machine that has it"
         yield Problem(AUTHORITY_KEY, due, what, fix, severity=Severity.WARNING)
 
 
-def _beyond_this_machine(cluster: Cluster, hosts: Collection[str], margin: timedelta) -> tuple[str, ...]:
+def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], margin: timedelta) -> tuple[str, ...]:
     """Return those of `hosts` that lack a certificate which is valid for at least `margin` from now.
 
     The result is empty if this machine has the CA's key, and so can issue new ones.
@@ -181,12 +183,12 @@ def _beyond_this_machine(cluster: Cluster, hosts: Collection[str], margin: timed
     if not vault or vault.signer:
         return ()
 
-    needs = (need for need in needed(cluster, cluster.settings(Ingress).domains) if need.is_installed)
+    needs = (need for need in list_needed_certificates(cluster, cluster.settings(Ingress).domains) if need.is_installed)
     unmet = (need.host.name for need in needs if not need.is_met_by(vault.hosts.get(need.holder), until))
     return tuple(name for name in dict.fromkeys(unmet) if name in hosts)
 
 
-def rotation_without_key(cluster: Cluster) -> Iterator[Problem]:
+def check_rotation_can_continue(cluster: Cluster) -> Iterator[Problem]:
     """Yield a refusal if a rotation is in progress and this machine lacks the key of the new CA.
 
     Any machine can begin a rotation, but only one with that key can continue it.
@@ -220,6 +222,6 @@ def _is_current(vault: Vault, trusted: Sequence[Authority]) -> bool:
     return theirs == ours or (len(ours) == 1 and vault.rotating)
 
 
-def _newer_inventory(cluster: Cluster) -> str:
+def _advise_newer_inventory(cluster: Cluster) -> str:
     advice = f"get the current inventory, or write `secure: true` into {cluster.path.name}"
     return advice if has_secrets(cluster) else f"{advice}. It also needs the certificates and passwords: {OBTAIN}"

@@ -66,20 +66,20 @@ class SafetyCheck:
     needs: Collection[Extra] = ()
 
 
-def stages(*names: str) -> frozenset[str]:
+def components_of_stages(*names: str) -> frozenset[str]:
     """Return the components of these stages, for `SafetyCheck.protects`.
 
     Checks protect components and not whole stages, because some commands and all Ansible roles apply only a part of a
     stage.
     """
-    return frozenset(component for name in names for component in tasks.stage(name).components)
+    return frozenset(component for name in names for component in tasks.get_stage(name).components)
 
 
-def of_hosts(rule: Rule) -> Finder:
+def apply_to_hosts(rule: Rule) -> Finder:
     """Return a finder that gives `rule` the facts of the hosts that the run writes to."""
     return lambda survey: rule(survey.cluster, survey.facts)
 
 
-def of_ensembles(rule: Rule) -> Finder:
+def apply_to_ensembles(rule: Rule) -> Finder:
     """Return a finder that gives `rule` the facts in `SurveyedRun.ensembles`."""
     return lambda survey: rule(survey.cluster, survey.ensembles)

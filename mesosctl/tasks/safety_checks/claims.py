@@ -43,14 +43,14 @@ class Claims:
     ports: tuple[Port, ...]
 
 
-def of(cluster: Cluster, host: Host, facts: Facts) -> Claims:
+def list_bootstrap_claims(cluster: Cluster, host: Host, facts: Facts) -> Claims:
     """Return what `bootstrap` would claim on a host."""
     stages = STAGES[[stage.name for stage in STAGES].index(_FIRST_STAGE) :]
     resources = [resource for stage in stages for resource in resources_of(stage, cluster, host, facts)]
-    return in_resources(resources, ports.listening(cluster, host))
+    return collect_claims(resources, ports.list_listening_ports(cluster, host))
 
 
-def in_resources(resources: list[Resource], listening: Iterable[Port]) -> Claims:
+def collect_claims(resources: list[Resource], listening: Iterable[Port]) -> Claims:
     """Return the claims that follow from these resources. `listening` has the ports of the host's programs."""
     files = {resource.path: resource for resource in resources if isinstance(resource, File)}
     services = [resource.name for resource in resources if isinstance(resource, Service)]

@@ -12,19 +12,19 @@ from mesosctl.facts import Facts
 from mesosctl.facts.disks import DiskFacts
 from mesosctl.model import Cluster, Disk, DiskType, Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import quoted_if_unprintable, some
+from mesosctl.support.text import list_some, quoted_if_unprintable
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal for each unusable data disk. `facts` is what each host has reported, by host name."""
     for host in cluster.with_role(Role.AGENT):
         present = facts[host.name].disks if host.name in facts else {}
         for disk in cluster.agent(host).disks:
             if disk.path in present:
-                yield from _of_disk(host.name, disk, present[disk.path])
+                yield from _check_disk(host.name, disk, present[disk.path])
 
 
-def _of_disk(host: str, disk: Disk, present: DiskFacts) -> Iterator[Problem]:
+def _check_disk(host: str, disk: Disk, present: DiskFacts) -> Iterator[Problem]:
     """Yield a refusal if a disk is not mounted, has files that the agent did not write, or is smaller than declared."""
     if disk.type is DiskType.MOUNT and not present.is_mounted:
         yield Problem(
@@ -34,7 +34,7 @@ def _of_disk(host: str, disk: Disk, present: DiskFacts) -> Iterator[Problem]:
             "mount it, and add it to /etc/fstab; for a plain directory, set `type: path` and a `size`",
         )
     elif present.foreign:
-        names = some([quoted_if_unprintable(name) for name in sorted(present.foreign)], "or more")
+        names = list_some([quoted_if_unprintable(name) for name in sorted(present.foreign)], "or more")
         yield Problem(
             "disk-foreign",
             (host,),

@@ -18,7 +18,7 @@ from mesosctl.tasks.mesos.tarball import APACHE
 from mesosctl.tasks.safety_checks import runtime
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal if the inventory would change the runtime of a master, agent or Marathon that has already run.
 
     Hosts whose Mesos would change in the same way share one refusal. The refusals of `clusterd`, for the packages of
@@ -31,11 +31,11 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         if not host_facts:
             continue
         if runs_mesos(host):
-            yield from clusterd.refusals(cluster, host, host_facts)
+            yield from clusterd.find_refusals(cluster, host, host_facts)
 
         for program, configured in (("mesos-master", host_facts.mesos.master), ("mesos-agent", host_facts.mesos.agent)):
             if configured and configured.started and configured.runtime:
-                now = runtime.declared(cluster, host_facts, program, configured.runtime)
+                now = runtime.predict_runtime(cluster, host_facts, program, configured.runtime)
                 if now != configured.runtime:
                     changed.setdefault((configured.runtime, now), []).append(host.name)
                     break

@@ -16,7 +16,7 @@ from mesosctl.tasks.docker import registries
 from mesosctl.tasks.docker import repository as docker_repository
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield the refusals for all agents. `facts` is what each host has reported, by host name.
 
     They cover the settings for registries, installed software that cannot serve as an engine, and a package source that
@@ -26,10 +26,10 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         host_facts = facts.get(host.name)
         if not host_facts:
             continue
-        yield from registries.refusals(cluster, host.name, host_facts)
+        yield from registries.find_mirror_refusals(cluster, host.name, host_facts)
 
-        source = docker_repository.origin(cluster, host_facts)
-        if source != "none" and (reason := _unfit(host_facts.docker_engine)):
+        source = docker_repository.find_engine_origin(cluster, host_facts)
+        if source != "none" and (reason := _explain_unusable_engine(host_facts.docker_engine)):
             yield Problem(
                 "docker-engine",
                 (host.name,),
@@ -38,7 +38,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 "mesos.agent.containerizers",
             )
 
-        sources = docker_repository.existing(cluster, host_facts)
+        sources = docker_repository.find_existing_sources(cluster, host_facts)
         if source == "docker" and sources and cluster.docker.channel not in {item.component for item in sources}:
             yield Problem(
                 "docker-channel",
@@ -47,7 +47,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 "add the channel to that file: apt accepts no second file with another key",
             )
 
-        if source == "os" and not docker_repository.own_package(host_facts):
+        if source == "os" and not docker_repository.get_distribution_package(host_facts):
             yield Problem(
                 "docker-package",
                 (host.name,),
@@ -70,7 +70,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             )
 
 
-def _unfit(engine: DockerFacts) -> str:
+def _explain_unusable_engine(engine: DockerFacts) -> str:
     """Return why an agent cannot run containers with the Docker that is installed, or "" if nothing is in the way."""
     if engine.podman:
         return "podman-docker replaces the docker command, and conflicts with a Docker engine"

@@ -14,11 +14,11 @@ from mesosctl.problems import Problem
 from mesosctl.tasks.record import edition
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse an older edition than the cluster has, and a newer one while the last upgrade can still be rolled back."""
     recorded = edition.read_recorded(cluster, facts)
     if edition.choose_for_record(cluster) < recorded and not all(map(edition.is_blank, facts.values())):
-        yield _older(cluster, recorded)
+        yield _refuse_older_edition(cluster, recorded)
 
     upgraded = tuple(name for name, host_facts in facts.items() if host_facts.can_roll_back)
     if upgraded and edition.is_raised(cluster, facts):
@@ -30,7 +30,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         )
 
 
-def with_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
+def check_before_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
     """Return a refusal if the inventory raises the edition. The caller has found that the hosts also need an upgrade.
 
     The upgrade would keep the present version for a rollback, and that rollback could not undo the new edition.
@@ -42,7 +42,7 @@ def with_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
     return [Problem("edition-rollback", (), what, fix)]
 
 
-def _older(cluster: Cluster, recorded: int) -> Problem:
+def _refuse_older_edition(cluster: Cluster, recorded: int) -> Problem:
     """Return the refusal for an inventory whose edition is older than the cluster's, `recorded`."""
     has_edition = f"the cluster has edition {recorded} of the defaults"
     if cluster.origins.omits_edition:

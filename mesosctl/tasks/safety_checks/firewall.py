@@ -13,7 +13,7 @@ from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 
 
-def refusals(survey: SurveyedRun) -> Iterator[Problem]:
+def find_refusals(survey: SurveyedRun) -> Iterator[Problem]:
     """Yield one refusal that lists the servers outside the run whose firewalls would block a new host.
 
     A host is new if it runs none of the cluster's services yet. Only firewalls to which mesosctl has already added
@@ -28,7 +28,7 @@ def refusals(survey: SurveyedRun) -> Iterator[Problem]:
     for server in identity.servers(cluster):
         if server.name not in outside_facts or not outside_facts[server.name].firewall.added:
             continue
-        if any(rules.missing_for(host, cluster, server, outside_facts[server.name]) for host in new_hosts):
+        if any(rules.list_missing_rules_for(host, cluster, server, outside_facts[server.name]) for host in new_hosts):
             closed.append(server.name)
 
     if closed:

@@ -17,12 +17,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from mesosctl.facts import Facts
-from mesosctl.facts.identity import addresses_in
+from mesosctl.facts.identity import parse_server_addresses
 from mesosctl.model import Cluster, folders
-from mesosctl.model.record import likeliest_folder
+from mesosctl.model.record import find_likeliest_folder
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks import identity
 from mesosctl.tasks.record import recall
 from mesosctl.tasks.safety_checks import authority, state_folder
@@ -42,7 +42,7 @@ class _Group:
     hosts: list[str] = field(default_factory=list)
 
 
-def refusals(
+def find_refusals(
     cluster: Cluster, facts: Mapping[str, Facts], accepted: Accepted | None = None, *, may_shrink: bool = True
 ) -> list[Problem]:
     """Run the identity checks in order, and return the refusals of the first one that has any.
@@ -53,40 +53,42 @@ def refusals(
     `may_shrink` is for a run that applies the inventory. Such an inventory may have been reduced to a single server.
     """
     facts = {host.name: facts[host.name] for host in cluster.hosts if host.name in facts}
-    names = _names(cluster, facts)
-    foreign = _foreign_groups(cluster, facts, names)
+    names = _map_addresses_to_names(cluster, facts)
+    foreign = _find_foreign_groups(cluster, facts, names)
     foreign_hosts = {host for group in foreign for host in group.hosts}
     members = {name: host_facts for name, host_facts in facts.items() if name not in foreign_hosts}
 
     accepted = accepted or Accepted()
     # `--accept zookeeper-login` has always been the way to turn off a cluster's security, and must keep working.
     if "zookeeper-login" in accepted.ids:
-        accepted = accepted.waiving(authority.CLUSTER_SECURED)
+        accepted = accepted.with_waived(authority.CLUSTER_SECURED)
     # Likewise, `--accept agent-identity` has always been the way to install a clone of an agent.
     if "agent-identity" in accepted.ids:
-        accepted = accepted.waiving(OTHER_MEMBER)
+        accepted = accepted.with_waived(OTHER_MEMBER)
 
     for check_results in (
         (_refuse_group(cluster, group, facts) for group in foreign),
-        _other_ids(cluster, members),
-        _other_members(cluster, members, names, may_shrink=may_shrink),
-        _other_names(cluster, members),
-        _mixed_up(cluster, members),
-        state_folder.refusals(cluster, members),
-        authority.refusals(cluster, {name: host_facts.identity.authorities for name, host_facts in members.items()}),
+        _check_cluster_ids(cluster, members),
+        _check_common_members(cluster, members, names, may_shrink=may_shrink),
+        _check_cluster_name(cluster, members),
+        _check_swapped_hosts(cluster, members),
+        state_folder.find_refusals(cluster, members),
+        authority.find_refusals(
+            cluster, {name: host_facts.identity.authorities for name, host_facts in members.items()}
+        ),
     ):
         if remaining := [refusal for refusal in check_results if not accepted.covers(refusal)]:
             return remaining
     return []
 
 
-def _names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
+def _map_addresses_to_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
     """Return the inventory's name of a host for each address or alias by which other hosts may know it."""
     names = {address: name for name, host_facts in facts.items() for address in identity.own_addresses(host_facts)}
     return names | {alias: host.name for host in cluster.hosts for alias in host.aliases}
 
 
-def _named_servers(facts: Facts) -> set[str]:
+def _list_configured_servers(facts: Facts) -> set[str]:
     """Return the addresses of the servers that a host works with.
 
     They come from its copy of the record and from its services' configuration, because an earlier release changes the
@@ -99,7 +101,7 @@ def _named_servers(facts: Facts) -> set[str]:
         addresses |= {peer.address.strip("[]") for peer in facts.zookeeper.peers.values()}
     for service, program in (("mesos-master", mesos.master), ("marathon", mesos.marathon)):
         if program and service in mesos.installed:
-            addresses.update(addresses_in(",".join(program.zookeeper)))
+            addresses.update(parse_server_addresses(",".join(program.zookeeper)))
     if "mesos-master" in mesos.installed:
         addresses.update(mesos.masters)
     if mesos.installed & {"mesos-agent", "marathon"}:
@@ -107,15 +109,15 @@ def _named_servers(facts: Facts) -> set[str]:
     return addresses
 
 
-def _foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str]) -> list[_Group]:
+def _find_foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str]) -> list[_Group]:
     """Group the hosts by the servers that they share, and return the groups that are not the inventory's cluster.
 
     The inventory's cluster is the group that has most of the inventory's servers.
     """
-    ignored = _outsiders(cluster)
+    ignored = _list_unrelated_addresses(cluster)
     groups: list[_Group] = []
     for name, host_facts in facts.items():
-        addresses = _named_servers(host_facts)
+        addresses = _list_configured_servers(host_facts)
         if not addresses and host_facts.zookeeper.ours:
             # A standalone ZooKeeper has no peers, so the host is its own server.
             addresses = {name}
@@ -130,14 +132,14 @@ def _foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Mapping
     # their cluster id.
     recorded_ids = {copy.id for copy in recall.list_server_records(cluster, facts)}
     others = (group for group in groups if group is not own_group)
-    return [group for group in others if not all(_id_of(facts[name]) in recorded_ids for name in group.hosts)]
+    return [group for group in others if not all(_get_cluster_id(facts[name]) in recorded_ids for name in group.hosts)]
 
 
-def _outsiders(cluster: Cluster) -> set[str]:
+def _list_unrelated_addresses(cluster: Cluster) -> set[str]:
     """Return the addresses that hosts may share without being one cluster: lost hosts, and servers set by flags."""
     addresses = set(cluster.lost_hosts)
     for flags in (cluster.mesos.master.flags, cluster.mesos.agent.flags, cluster.marathon.flags):
-        addresses.update(addresses_in(flags.get("master", "")), addresses_in(flags.get("zk", "")))
+        addresses.update(parse_server_addresses(flags.get("master", "")), parse_server_addresses(flags.get("zk", "")))
     return addresses - {host.address for host in cluster.hosts}
 
 
@@ -162,28 +164,30 @@ def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -
     record = next(filter(None, (facts[name].identity.record for name in group.hosts)), None)
     addresses = sorted(cluster.host(server).address if cluster.has_host(server) else server for server in group.servers)
     name = f" ({record.name})" if record else ""
-    what = f"belongs to another cluster{name}, whose servers are {some(addresses, 'servers')}"
+    what = f"belongs to another cluster{name}, whose servers are {list_some(addresses, 'servers')}"
     return Problem(OTHER_CLUSTER, tuple(group.hosts), what, MOVE, may_be_accepted=True)
 
 
-def _id_of(facts: Facts) -> str:
+def _get_cluster_id(facts: Facts) -> str:
     """Return the id of the cluster that a host says it belongs to, or "" if it has none."""
     record = facts.record.copy or facts.identity.record
     return record.id if record else ""
 
 
-def _other_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_cluster_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse hosts whose cluster id is not that of this cluster.
 
     Comparing addresses does not find them all, because two clusters may have had servers at the same addresses.
     """
     own_id = cluster.record.id if cluster.record else ""
-    if own_id and (foreign_hosts := tuple(name for name, host in facts.items() if _id_of(host) not in ("", own_id))):
-        what = f"belongs to another cluster, whose id is {_id_of(facts[foreign_hosts[0]])[:8]} instead of {own_id[:8]}"
+    if own_id and (
+        foreign_hosts := tuple(name for name, host in facts.items() if _get_cluster_id(host) not in ("", own_id))
+    ):
+        what = f"belongs to another cluster, whose id is {_get_cluster_id(facts[foreign_hosts[0]])[:8]} instead of {own_id[:8]}"
         yield Problem(OTHER_CLUSTER, foreign_hosts, what, MOVE, may_be_accepted=True)
 
 
-def _other_members(
+def _check_common_members(
     cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str], *, may_shrink: bool
 ) -> Iterator[Problem]:
     """Refuse a server if the inventory has none of the other hosts that the server works with.
@@ -195,16 +199,16 @@ def _other_members(
         return
 
     for name, host_facts in facts.items():
-        servers = _named_servers(host_facts)
+        servers = _list_configured_servers(host_facts)
         others = {address for address in (*servers, *host_facts.identity.agents) if names.get(address) != name}
         is_server = name in map(names.get, servers)
         if is_server and others and not any(other in names or other in cluster.lost_hosts for other in others):
-            what = f"is a server of a cluster with {some(sorted(others), 'hosts')}, and the inventory has none of these"
+            what = f"is a server of a cluster with {list_some(sorted(others), 'hosts')}, and the inventory has none of these"
             fix = "check the inventory and the addresses in it. If those hosts are gone, it is the same cluster"
             yield Problem(OTHER_CLUSTER, (name,), what, fix, may_be_accepted=True)
 
 
-def _mixed_up(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_swapped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse a host whose SSH connection leads to a machine that was installed as another member of the cluster.
 
     That happens if forwarded ports, SSH aliases or DNS records are swapped.
@@ -227,13 +231,13 @@ def _mixed_up(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]
             )
 
 
-def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_cluster_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse hosts that have recorded another cluster name than the inventory's."""
     recorded = {
         name: host_facts.identity.record.name for name, host_facts in facts.items() if host_facts.identity.record
     }
     for other_name in sorted(set(recorded.values()) - {cluster.name}):
-        former = likeliest_folder(other_name, folders.routes(cluster.hosts), cluster.path)
+        former = find_likeliest_folder(other_name, folders.collect_routes(cluster.hosts), cluster.path)
         fix = (
             "check the inventory and the addresses in it. To rename the cluster, first copy the files of "
             f"{former.folder} to {cluster.state_dir}"

@@ -18,11 +18,11 @@ from mesosctl.tasks.record import members
 LOST_HOSTS = "lost-hosts"
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal if the inventory would unblock an address that some host blocks, and looks outdated."""
     blocked = {address for host_facts in facts.values() for address in host_facts.record.lost_hosts}
     lifted = sorted(blocked - set(cluster.lost_hosts))
-    if not lifted or not (evidence := _why_outdated(cluster, facts, lifted)):
+    if not lifted or not (evidence := _explain_why_outdated(cluster, facts, lifted)):
         return
 
     what = f"this inventory would lift the block of the lost host {', '.join(lifted)}, and looks outdated: {evidence}"
@@ -30,7 +30,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     yield Problem(LOST_HOSTS, (), what, fix, may_be_accepted=True)
 
 
-def _why_outdated(cluster: Cluster, facts: Mapping[str, Facts], lifted: list[str]) -> str:
+def _explain_why_outdated(cluster: Cluster, facts: Mapping[str, Facts], lifted: list[str]) -> str:
     """Return a phrase that says why the inventory looks older than the cluster, or "" if it does not."""
     record = cluster.record
     if record and (change := next(members.find_undone_changes(cluster, record, facts, machine=""), None)):

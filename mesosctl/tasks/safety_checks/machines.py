@@ -26,7 +26,7 @@ HOST_CLONED = "host-cloned"
 HOST_RENAMED = "host-renamed"
 
 
-def listed_twice(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_duplicate_machines(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal for each host that is the same machine as another host of the inventory.
 
     Applying the roles of either would remove the services of the other. The advice keeps the one that is already a
@@ -47,7 +47,7 @@ def listed_twice(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
         yield Problem(HOST_TWICE, (host.name,), f"is the same machine as {first.name}", fix)
 
 
-def under_other_entries(
+def check_changed_entries(
     cluster: Cluster, facts: Mapping[str, Facts], former_facts: Mapping[str, Facts]
 ) -> list[Problem]:
     """Return the refusals for members that the inventory now lists under another entry.
@@ -60,13 +60,13 @@ def under_other_entries(
     lines_by_host: dict[str, str] = {}
     for member, host in members.find_successors(cluster, facts):
         if host.name in facts and _is_clone(facts[host.name], former_facts.get(member.address)):
-            clones.append(_cloned(member, host))
-        elif _is_respelled(cluster, member, host):
-            lines_by_host[host.name] = line_for(cluster, host, member.name)
-    return clones or ([_renamed(cluster, lines_by_host)] if lines_by_host else [])
+            clones.append(_make_clone_refusal(member, host))
+        elif _is_accidental_rename(cluster, member, host):
+            lines_by_host[host.name] = format_inventory_line(cluster, host, member.name)
+    return clones or ([_make_rename_refusal(cluster, lines_by_host)] if lines_by_host else [])
 
 
-def line_for(cluster: Cluster, host: Host, name: str) -> str:
+def format_inventory_line(cluster: Cluster, host: Host, name: str) -> str:
     """Return the text for the inventory that calls a host `name`, and still reaches it in the same way."""
     if not cluster.origins.has_lists:
         return f"{name}: {{address: {host.entry}, …}}"
@@ -74,7 +74,7 @@ def line_for(cluster: Cluster, host: Host, name: str) -> str:
     user = None if host.ssh.user == Ssh().user else host.ssh.user
     port = None if host.ssh.port == Ssh().port else host.ssh.port
     entry = host_entry.parse(host.ssh.address) if host.ssh.address else HostEntry(host.entry, port=port)
-    return host_entry.text(entry._replace(name=name, user=user))
+    return host_entry.format_entry(entry._replace(name=name, user=user))
 
 
 def _is_clone(facts: Facts, original: Facts | None) -> bool:
@@ -86,7 +86,7 @@ def _is_clone(facts: Facts, original: Facts | None) -> bool:
     return is_member and original.network.machine != facts.network.machine
 
 
-def _is_respelled(cluster: Cluster, member: Member, host: Host) -> bool:
+def _is_accidental_rename(cluster: Cluster, member: Member, host: Host) -> bool:
     """Whether a new entry would rename a member of a secured cluster, and so change its certificate and credentials.
 
     A host that is named after its IP address is exempt, because its name must change with the address. `agents.py`
@@ -96,7 +96,7 @@ def _is_respelled(cluster: Cluster, member: Member, host: Host) -> bool:
     return bool(cluster.vault) and member.name != host.name and not has_new_address
 
 
-def _cloned(member: Member, host: Host) -> Problem:
+def _make_clone_refusal(member: Member, host: Host) -> Problem:
     return Problem(
         HOST_CLONED,
         (host.name,),
@@ -106,7 +106,7 @@ def _cloned(member: Member, host: Host) -> Problem:
     )
 
 
-def _renamed(cluster: Cluster, lines: Mapping[str, str]) -> Problem:
+def _make_rename_refusal(cluster: Cluster, lines: Mapping[str, str]) -> Problem:
     """Return one refusal for all renamed hosts. `lines` has, for each host, the text that would keep its old name."""
     where = "in the lists" if cluster.origins.has_lists else "below `hosts`"
     return Problem(

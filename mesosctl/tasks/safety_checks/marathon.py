@@ -13,7 +13,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks.marathon import principal
 from mesosctl.tasks.mesos import tarball
 
@@ -21,14 +21,14 @@ MEMORY = "memory"
 ANY_ROLE = "*"
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    yield from _state(cluster, facts)
-    yield from _principal(cluster, facts)
-    yield from _role(cluster, facts)
-    yield from _removed(cluster, facts)
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    yield from _check_state_location(cluster, facts)
+    yield from _check_principal(cluster, facts)
+    yield from _check_mesos_role(cluster, facts)
+    yield from _check_last_marathon_removed(cluster, facts)
 
 
-def _started(facts: Mapping[str, Facts]) -> dict[str, Configured]:
+def _find_started_marathons(facts: Mapping[str, Facts]) -> dict[str, Configured]:
     """Return the current configuration of each Marathon that may have run, and so may have apps, by host name."""
     return {
         name: host_facts.mesos.marathon
@@ -37,7 +37,7 @@ def _started(facts: Mapping[str, Facts]) -> dict[str, Configured]:
     }
 
 
-def _state(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_state_location(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to change the ZooKeeper path of Marathon's state, or to keep the state in memory instead.
 
     The state would not be moved, so Marathon would forget its apps.
@@ -45,7 +45,7 @@ def _state(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     backend = cluster.marathon.flags.get("internal_store_backend", "zk")
     new = cluster.marathon.zk_path if backend == "zk" else MEMORY
 
-    for current in _started(facts).values():
+    for current in _find_started_marathons(facts).values():
         old = current.zk_path if current.flags.get("internal_store_backend", "zk") == "zk" else MEMORY
         if not cluster.with_role(Role.MARATHON) or old in (new, MEMORY, ""):
             continue
@@ -55,13 +55,13 @@ def _state(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             (),
             f"Marathon's state is at {old} in ZooKeeper, but Marathon would look for it in {new}: it would forget "
             "every app, and their tasks would keep running without an owner",
-            f"keep marathon.zk_path: {old}{_way(current.runtime)}",
+            f"keep marathon.zk_path: {old}{_explain_state_move(current.runtime)}",
             may_be_accepted=True,
         )
         return
 
 
-def _way(runtime: str) -> str:
+def _explain_state_move(runtime: str) -> str:
     """Return the sentence on how to move the state with a backup. It is "" unless the Marathon is mesosctl's own."""
     if runtime != tarball.BUNDLED:
         return ""
@@ -71,7 +71,7 @@ def _way(runtime: str) -> str:
     )
 
 
-def _principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to change the principal with which Marathon has registered at the master.
 
     A master rejects a known framework that returns with another principal. The change is allowed with Apache Mesos if
@@ -81,7 +81,7 @@ def _principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
     has_apache_master = any(
         host_facts.mesos.master and host_facts.mesos.master.runtime == tarball.APACHE for host_facts in facts.values()
     )
-    old, new = principal.former(cluster, facts), principal.declared(cluster)
+    old, new = principal.find_former_principal(cluster, facts), principal.get_declared_principal(cluster)
     if old is None or (has_apache_master and all(host.name in facts for host in cluster.hosts)):
         return
 
@@ -91,19 +91,19 @@ def _principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
             (),
             f"Marathon's principal would change from {old or 'none'} to {new or 'none'}: Mesos does not let a "
             "registered framework change it",
-            "run this for all hosts at once" if has_apache_master else f"keep it: {_keep(old)}",
+            "run this for all hosts at once" if has_apache_master else f"keep it: {_explain_keeping_principal(old)}",
             may_be_accepted=True,
         )
 
 
-def _keep(name: str) -> str:
+def _explain_keeping_principal(name: str) -> str:
     """Return how the inventory keeps the principal `name`, which is "" for no principal."""
     if name:
         return f"set mesos.authentication.marathon or marathon.flags.mesos_authentication_principal to {name}"
     return "leave out mesos.authentication.marathon and marathon.flags.mesos_authentication_principal"
 
 
-def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_mesos_role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to change Marathon's Mesos role while an agent has, or may have, persistent volumes of the old role.
 
     Volumes stay reserved for the role that they were created with, and Marathon gets offers for one role only.
@@ -112,14 +112,16 @@ def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         return
 
     declared = cluster.marathon.flags.get("mesos_role", ANY_ROLE)
-    roles = {marathon.flags.get("mesos_role", ANY_ROLE) for marathon in _started(facts).values()}
+    roles = {marathon.flags.get("mesos_role", ANY_ROLE) for marathon in _find_started_marathons(facts).values()}
     unreached = [host.name for host in cluster.with_role(Role.AGENT) if host.name not in facts]
 
     for role in sorted(roles - {declared, ANY_ROLE}):
         holders = [name for name, host_facts in facts.items() if role in host_facts.mesos.volume_roles]
         if holders or unreached:
             where = (
-                f"there are some on {some(holders, 'agents')}" if holders else f"not asked: {some(unreached, 'agents')}"
+                f"there are some on {list_some(holders, 'agents')}"
+                if holders
+                else f"not asked: {list_some(unreached, 'agents')}"
             )
             yield Problem(
                 "marathon-role",
@@ -132,14 +134,14 @@ def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             )
 
 
-def _removed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_last_marathon_removed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse an inventory without any Marathon if one has run, because its tasks would keep running unmanaged."""
-    started = _started(facts)
+    started = _find_started_marathons(facts)
     if started and not cluster.with_role(Role.MARATHON):
         yield Problem(
             "marathon-removed",
             (),
-            f"no host would have the role marathon, but {some(sorted(started), 'hosts')} had: the tasks of "
+            f"no host would have the role marathon, but {list_some(sorted(started), 'hosts')} had: the tasks of "
             "its apps would keep running without an owner until the masters kill them (after a week, by default)",
             "give the role to another host, or keep it until Marathon has no apps",
             may_be_accepted=True,

@@ -12,10 +12,10 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
-from mesosctl.model.record import SERVER_ROLES, Member, Record, diverged
+from mesosctl.model.record import SERVER_ROLES, Member, Record, find_diverged_copies
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks import identity
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.record import cache, members, recall
@@ -27,7 +27,7 @@ OLD_INVENTORY = "old-inventory"
 RECORD_DIVERGED = "record-diverged"
 
 
-def refusals(
+def find_refusals(
     cluster: Cluster, facts: Mapping[str, Facts], unlisted_facts: Mapping[str, Facts], leaving: Collection[str] = ()
 ) -> Iterator[Problem]:
     """Yield refusals for diverged records, for members that the inventory drops, and for changes that it would undo.
@@ -40,11 +40,13 @@ def refusals(
         # Nothing is installed yet, or everything has been removed.
         return
 
-    heads = diverged(recall.list_known_records(cluster, facts))
+    heads = find_diverged_copies(recall.list_known_records(cluster, facts))
     if heads:
-        yield _diverged(heads)
+        yield _make_diverged_refusal(heads)
 
-    undone = [] if heads else members.find_undone_changes(cluster, cluster.record, facts, cache.machine(cluster))
+    undone = (
+        [] if heads else members.find_undone_changes(cluster, cluster.record, facts, cache.read_machine_token(cluster))
+    )
     undone_by_address = {change.address: change for change in undone if change.name not in leaving}
 
     # Members that the inventory no longer lists.
@@ -52,11 +54,15 @@ def refusals(
         if member.name in leaving:
             continue
         change = undone_by_address.pop(member.address, None)
-        remaining_work, may_be_accepted = _work(member, unlisted_facts.get(member.name), cluster.record.id)
+        remaining_work, may_be_accepted = _describe_remaining_work(
+            member, unlisted_facts.get(member.name), cluster.record.id
+        )
         if remaining_work or change:
             reasons = ". ".join(filter(None, (remaining_work, str(change or ""))))
             is_lost = member.name not in unlisted_facts
-            yield replace(removed(cluster, member, reasons, is_lost=is_lost), may_be_accepted=may_be_accepted)
+            yield replace(
+                make_removed_member_refusal(cluster, member, reasons, is_lost=is_lost), may_be_accepted=may_be_accepted
+            )
 
     # The remaining changes of other people that this inventory would undo.
     for change in undone_by_address.values():
@@ -67,7 +73,7 @@ def refusals(
         yield Problem(OLD_INVENTORY, (change.name,), what, fix, may_be_accepted=True)
 
 
-def unreached_servers(cluster: Cluster, unreachable: Mapping[str, HostFailure]) -> Iterator[Problem]:
+def check_new_servers_reachable(cluster: Cluster, unreachable: Mapping[str, HostFailure]) -> Iterator[Problem]:
     """Refuse to add a server that cannot be reached, because its address may be mistyped.
 
     The other hosts would otherwise be configured for a quorum that counts it.
@@ -85,7 +91,7 @@ def unreached_servers(cluster: Cluster, unreachable: Mapping[str, HostFailure]) 
             yield Problem(SERVER_UNREACHED, (host.name,), what, fix, may_be_accepted=True)
 
 
-def removed(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = False) -> Problem:
+def make_removed_member_refusal(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = False) -> Problem:
     """Return the refusal for a member that was simply deleted from the inventory.
 
     It recommends `mesosctl replace` if the inventory has a new host with the member's roles, and otherwise `mesosctl
@@ -113,7 +119,7 @@ def removed(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = Fa
     )
 
 
-def _work(member: Member, facts: Facts | None, cluster_id: str) -> tuple[str, bool]:
+def _describe_remaining_work(member: Member, facts: Facts | None, cluster_id: str) -> tuple[str, bool]:
     """Return why a member cannot simply be forgotten ("" if it can), and whether the operator may override that.
 
     `facts` is None if the member did not answer.
@@ -131,16 +137,16 @@ def _work(member: Member, facts: Facts | None, cluster_id: str) -> tuple[str, bo
         return f"It still has {', '.join(services)}, which could take the lead after it is cut off", is_stopped
 
     if Role.AGENT in member.roles and facts.mesos.tasks:
-        return f"These tasks would keep running outside the cluster: {some(facts.mesos.tasks, 'tasks')}", True
+        return f"These tasks would keep running outside the cluster: {list_some(facts.mesos.tasks, 'tasks')}", True
     if Role.AGENT in member.roles and facts.mesos.volume_paths:
-        return f"Apps would lose these volumes: {some(facts.mesos.volume_paths, 'volumes')}", True
+        return f"Apps would lose these volumes: {list_some(facts.mesos.volume_paths, 'volumes')}", True
     return "", True
 
 
-def _diverged(heads: Collection[Record]) -> Problem:
+def _make_diverged_refusal(heads: Collection[Record]) -> Problem:
     """Return the refusal for copies of the record that disagree, listing the changes that not all of them have."""
     common = set.intersection(*(set(head.changes) for head in heads))
-    sides = (some([str(change) for change in head.changes if change not in common], "changes") for head in heads)
+    sides = (list_some([str(change) for change in head.changes if change not in common], "changes") for head in heads)
     return Problem(
         RECORD_DIVERGED,
         (),

@@ -19,7 +19,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks.mesos import tarball
 from mesosctl.tasks.mesos.flags import master_flags
 from mesosctl.tasks.safety_checks import runtime
@@ -29,15 +29,15 @@ LOST = "quotas, weights, maintenance schedules, and which agents were drained or
 LOG = "replicated_log"
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    yield from _unread(facts)
-    yield from _place(cluster, facts)
-    yield from _left_behind(cluster, facts)
-    yield from _unseen(cluster, facts)
-    yield from _quorum(cluster, facts)
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    yield from _check_unreadable_files(facts)
+    yield from _check_registry_location(cluster, facts)
+    yield from _check_dropped_masters(cluster, facts)
+    yield from _check_unreached_masters(cluster, facts)
+    yield from _check_quorum_change(cluster, facts)
 
 
-def _unread(facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_unreadable_files(facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse hosts with a configuration file that cannot be read, because the other checks depend on it."""
     hosts_by_path: dict[str, list[str]] = {}
     for name, host_facts in facts.items():
@@ -53,7 +53,7 @@ def _unread(facts: Mapping[str, Facts]) -> Iterator[Problem]:
         )
 
 
-def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_registry_location(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse settings with which a master would look for its registry in another place than before.
 
     Masters with the same old and new location share one refusal.
@@ -65,7 +65,7 @@ def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         if not host_facts or not current or not current.started:
             continue
 
-        old, new = _in_place(current), _declared(cluster, host, current.runtime)
+        old, new = _locate_current_registry(current), _locate_declared_registry(cluster, host, current.runtime)
         if old == new or not old or _was_moved(old, new, host_facts):
             continue
         hosts_by_move.setdefault((old, new, current.runtime), []).append(host.name)
@@ -74,7 +74,7 @@ def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         if old.startswith("/") and new.startswith("/"):
             fix = (
                 f"move it by hand, one master after the other, each with --limit HOST: `mesosctl stop-cluster`, "
-                f"`mesosctl exec -- sh -c 'mkdir -p {_folder(new)} && cp -a {old} {_folder(new)}/'`, `mesosctl "
+                f"`mesosctl exec -- sh -c 'mkdir -p {_get_parent_folder(new)} && cp -a {old} {_get_parent_folder(new)}/'`, `mesosctl "
                 "bootstrap --accept mesos-foreign`, `mesosctl start-cluster`"
             )
         else:
@@ -91,18 +91,18 @@ def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         )
 
 
-def _in_place(current: Configured) -> str:
+def _locate_current_registry(current: Configured) -> str:
     """Return where a master keeps its registry now."""
-    return _registry(current.runtime, current.flags, current.zk_path)
+    return _locate_registry(current.runtime, current.flags, current.zk_path)
 
 
-def _declared(cluster: Cluster, host: Host, kind: str) -> str:
+def _locate_declared_registry(cluster: Cluster, host: Host, kind: str) -> str:
     """Return where a master would keep its registry with the inventory's settings."""
     zk_path = cluster.mesos.zk_path if cluster.with_role(Role.ZOOKEEPER) else ""
-    return _registry(kind, master_flags(cluster, host), zk_path)
+    return _locate_registry(kind, master_flags(cluster, host), zk_path)
 
 
-def _registry(kind: str, flags: Mapping[str, str], zk_path: str) -> str:
+def _locate_registry(kind: str, flags: Mapping[str, str], zk_path: str) -> str:
     """Return the location of the registry for a runtime and its flags: a path, `ZooKeeper at PATH`, or "" for
     memory.
     """
@@ -120,20 +120,20 @@ def _was_moved(old: str, new: str, facts: Facts) -> bool:
     return old.startswith("/") and (old not in facts.mesos.data or new in facts.mesos.data)
 
 
-def _folder(path: str) -> str:
+def _get_parent_folder(path: str) -> str:
     return path.rpartition("/")[0]
 
 
-def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_dropped_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to drop a master of a replicated log from the inventory. Until it is stopped, it still has a vote."""
     known = {name for host in cluster.hosts for name in host.aliases}
-    masters_with_log = [host_facts for host_facts in facts.values() if _quorum_of_log(host_facts) is not None]
+    masters_with_log = [host_facts for host_facts in facts.values() if _get_log_quorum(host_facts) is not None]
     dropped = sorted({address for host_facts in masters_with_log for address in host_facts.mesos.masters} - known)
     if dropped:
         yield Problem(
             "mesos-master-left",
             (),
-            f"{some(dropped, 'masters')} would leave the cluster with its master still running, and too "
+            f"{list_some(dropped, 'masters')} would leave the cluster with its master still running, and too "
             "many masters for the quorum can corrupt the replicated log",
             "list the host in the inventory without the role master, run `mesosctl bootstrap`, which stops its "
             "master, then remove it; or, if it is permanently switched off, accept this",
@@ -141,7 +141,7 @@ def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
         )
 
 
-def _unseen(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_unreached_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse a run in which new masters could create a second replicated log.
 
     That can happen if the reachable masters have no log and form a quorum by themselves, while an unreachable master
@@ -152,21 +152,21 @@ def _unseen(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     if len(reached) == len(masters) or len(reached) < cluster.mesos.quorum:
         return
 
-    are_all_new = all(_quorum_of_log(facts[name]) is None for name in reached)
-    kinds = {runtime.declared(cluster, facts[name], "mesos-master", "") for name in reached}
+    are_all_new = all(_get_log_quorum(facts[name]) is None for name in reached)
+    kinds = {runtime.predict_runtime(cluster, facts[name], "mesos-master", "") for name in reached}
     if are_all_new and kinds != {tarball.BUNDLED}:
         unseen = [name for name in masters if name not in facts]
         yield Problem(
             "mesos-unseen",
             (),
-            f"{some(unseen, 'masters')} could not be asked for its replicated log, and the other masters have none: if "
+            f"{list_some(unseen, 'masters')} could not be asked for its replicated log, and the other masters have none: if "
             "it has one, they would create a second one, which can corrupt the registry",
             "run this again when all masters can be reached; or, if there was no master yet, accept this",
             may_be_accepted=True,
         )
 
 
-def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_quorum_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse changes of the quorum that a replicated log may not survive.
 
     These are changes from a quorum of one, changes to a quorum of one, and changes of the quorum and the masters in the
@@ -174,7 +174,7 @@ def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """
     masters = {host.name for host in cluster.with_role(Role.MASTER)}
     configured = {
-        name: quorum for name, host_facts in facts.items() if (quorum := _quorum_of_log(host_facts)) is not None
+        name: quorum for name, host_facts in facts.items() if (quorum := _get_log_quorum(host_facts)) is not None
     }
     new = cluster.mesos.quorum
 
@@ -182,20 +182,20 @@ def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         unreached = {name for name in masters if name not in facts}
         do_masters_change = masters - unreached != set(configured)
         if old == 1:
-            yield _from_one(cluster, sorted(configured), len(masters))
+            yield _make_quorum_from_one_refusal(cluster, sorted(configured), len(masters))
         elif new == 1:
-            yield _to_one(sorted(masters), sorted(set(configured) - masters))
+            yield _make_quorum_to_one_refusal(sorted(masters), sorted(set(configured) - masters))
         elif do_masters_change:
             yield Problem(
                 "mesos-quorum-step",
                 (),
                 f"the quorum would change from {old} to {new} and the masters from {', '.join(sorted(configured))} to "
                 f"{', '.join(sorted(masters))} in one step: that can corrupt the replicated log",
-                _steps(old, new, sorted(configured), sorted(masters)),
+                _explain_quorum_steps(old, new, sorted(configured), sorted(masters)),
             )
 
 
-def _quorum_of_log(facts: Facts) -> int | None:
+def _get_log_quorum(facts: Facts) -> int | None:
     """Return the quorum that a host's master is configured with, or None if the host has no replicated log."""
     master = facts.mesos.master
     if not master or f"{master.flags.get('work_dir', '')}/{LOG}" not in facts.mesos.data:
@@ -204,7 +204,7 @@ def _quorum_of_log(facts: Facts) -> int | None:
     return int(quorum) if quorum.isdecimal() else None
 
 
-def _from_one(cluster: Cluster, before: list[str], count: int) -> Problem:
+def _make_quorum_from_one_refusal(cluster: Cluster, before: list[str], count: int) -> Problem:
     """Return the refusal for growing from a single master, `before[0]`, to `count` masters."""
     log = f"{cluster.mesos.master.work_dir}/{LOG}"
     return Problem(
@@ -219,7 +219,7 @@ def _from_one(cluster: Cluster, before: list[str], count: int) -> Problem:
     )
 
 
-def _to_one(stays: list[str], goes: list[str]) -> Problem:
+def _make_quorum_to_one_refusal(stays: list[str], goes: list[str]) -> Problem:
     return Problem(
         "mesos-quorum-to-one",
         (),
@@ -231,7 +231,7 @@ def _to_one(stays: list[str], goes: list[str]) -> Problem:
     )
 
 
-def _steps(old: int, new: int, before: list[str], after: list[str]) -> str:
+def _explain_quorum_steps(old: int, new: int, before: list[str], after: list[str]) -> str:
     """Return advice on the first two steps from the quorum `old` to `new`, following Mesos' Operational Guide.
 
     `before` and `after` are the masters' names. Each step is an inventory that `mesosctl validate` accepts.

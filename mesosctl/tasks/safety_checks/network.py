@@ -13,7 +13,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.support.addresses import is_address, is_loopback
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks.docker import bridge
 from mesosctl.tasks.earlier_releases import named_hosts
 from mesosctl.tasks.network.addresses import AddressFinder, listens_elsewhere
@@ -22,13 +22,13 @@ HOST_ADDRESS = "host-address"
 OTHER_NETWORK = f'set "bip" in {bridge.DAEMON_JSON} to a network that is not in use, such as "10.213.0.1/16"'
 
 
-def wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
+def explain_wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
     """Return why the other hosts could not reach a host at its `address`.
 
     Returns "" if they can, or if the host has not reported its addresses.
     """
     own_addresses = facts.network.addresses
-    outward_addresses = some(
+    outward_addresses = list_some(
         [interface.ip for interface in facts.network.interfaces if interface.faces_outward], "addresses"
     )
 
@@ -47,7 +47,7 @@ def wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
     return f"the host does not have the address {host.address} (it has {outward_addresses or 'no other'})"
 
 
-def lines_to_write(cluster: Cluster, hosts: Sequence[Host], facts: Mapping[str, Facts]) -> str:
+def suggest_address_settings(cluster: Cluster, hosts: Sequence[Host], facts: Mapping[str, Facts]) -> str:
     """Return advice with `host_settings` lines that give each of these hosts an address, ready for pasting."""
     finder = AddressFinder(cluster, facts)
     lines = []
@@ -59,7 +59,7 @@ def lines_to_write(cluster: Cluster, hosts: Sequence[Host], facts: Mapping[str, 
     return "\n".join(("write into the inventory where the other hosts reach it:", "    host_settings:", *lines))
 
 
-def of_addresses(
+def check_addresses(
     cluster: Cluster, facts: Mapping[str, Facts], servers: Mapping[str, Facts] | None = None
 ) -> Iterator[Problem]:
     """Refuse hosts whose address is wrong, or is listed in `lost_hosts`.
@@ -72,7 +72,7 @@ def of_addresses(
     reasons = {}
     for host in cluster.hosts:
         if host.name in facts and binds_address(cluster, host):
-            reasons[host.name] = wrong_address(cluster, host, facts[host.name])
+            reasons[host.name] = explain_wrong_address(cluster, host, facts[host.name])
         elif host.is_server and is_loopback(host.address) and len(cluster.hosts) > 1:
             reasons[host.name] = f"the other hosts cannot reach it at {host.address}"
 
@@ -87,11 +87,11 @@ def of_addresses(
         what = (
             reasons[hosts[0].name] if len(hosts) == 1 else f"for example on {hosts[0].name}, {reasons[hosts[0].name]}"
         )
-        fix = lines_to_write(cluster, hosts, facts)
+        fix = suggest_address_settings(cluster, hosts, facts)
         yield Problem(HOST_ADDRESS, tuple(host.name for host in hosts), what, fix, may_be_accepted=True)
 
 
-def of_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def check_docker_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to start Docker on an agent if its bridge would take a network that the host needs to reach.
 
     There is no refusal if mesosctl can give the bridge another network itself.
@@ -104,9 +104,11 @@ def of_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
         will_start_docker = (
             host.has(Role.AGENT) and cluster.docker.source != "none" and not host_facts.docker_engine.running
         )
-        if will_start_docker and not bridge.replacement(cluster, host_facts):
-            for network, names in bridge.hidden(cluster, host_facts).items():
-                what = f"Docker's bridge would take {network}, and cut the host off from {some(names, 'addresses')}"
+        if will_start_docker and not bridge.choose_bridge_network(cluster, host_facts):
+            for network, names in bridge.find_hidden_addresses(cluster, host_facts).items():
+                what = (
+                    f"Docker's bridge would take {network}, and cut the host off from {list_some(names, 'addresses')}"
+                )
                 yield Problem("docker-bridge", (host.name,), what, OTHER_NETWORK, may_be_accepted=True)
 
 

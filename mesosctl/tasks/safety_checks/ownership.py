@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
-from mesosctl.problems import Problem, merged
+from mesosctl.problems import Problem, merge_problems
 from mesosctl.support.text import SHOWN, quoted_if_unprintable
 from mesosctl.tasks.ports import port_advice
 
@@ -28,7 +28,7 @@ SAME_SUBJECT = {"zookeeper-directory": "zookeeper-foreign"}
 """Maps the id of another check's refusal to the id here that concerns the same files."""
 
 
-def refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Problem]:
+def find_refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Problem]:
     """Return a refusal for each file, directory or port that belongs to another program.
 
     Hosts with the same refusal are merged. `earlier` has the refusals of checks that know a specific program. If one of
@@ -43,13 +43,13 @@ def refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Pro
 
     problems: list[Problem] = []
     for name, host_facts in facts.items():
-        for refusal in _of_host(host_facts.occupants):
+        for refusal in _find_conflicts_on_host(host_facts.occupants):
             if (refusal.id, name) not in unacceptable:
                 problems.append(replace(refusal, hosts=(name,)))
-    return merged(problems)
+    return merge_problems(problems)
 
 
-def _of_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:
+def _find_conflicts_on_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:
     """Yield the refusals for one host's occupants. The caller fills in the host's name.
 
     A port that an unrelated program uses, and a directory with unrelated files, each get their own refusal. Everything
@@ -64,17 +64,17 @@ def _of_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:
             case ForeignListener(is_replaceable=True):
                 parts.append(f"the server on port {occupant.port} ({occupant.holder})")
             case ForeignListener():
-                yield _port_in_use(occupant)
+                yield _make_port_refusal(occupant)
             case ForeignDirectory():
                 if occupant.data:
-                    parts.append(f"the content of {occupant.path} ({_names(occupant.data)})")
+                    parts.append(f"the content of {occupant.path} ({_format_names(occupant.data)})")
                 if occupant.others:
-                    yield _shared(occupant)
+                    yield _make_shared_directory_refusal(occupant)
 
     for service, parts in taken_over.items():
         if parts:
             yield Problem(
-                _id(service),
+                _get_refusal_id(service),
                 (),
                 f"the service {service} would take over what mesosctl did not install: {', '.join(parts)}",
                 "use another host, or remove these; to take them over, accept this: data and tasks are kept, and "
@@ -83,7 +83,7 @@ def _of_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:
             )
 
 
-def _port_in_use(listener: ForeignListener) -> Problem:
+def _make_port_refusal(listener: ForeignListener) -> Problem:
     return Problem(
         "port-foreign",
         (),
@@ -93,7 +93,7 @@ def _port_in_use(listener: ForeignListener) -> Problem:
     )
 
 
-def _shared(directory: ForeignDirectory) -> Problem:
+def _make_shared_directory_refusal(directory: ForeignDirectory) -> Problem:
     """Return the refusal for a directory that has files which its service did not write.
 
     mesosctl never changes the mode or owner of such a directory. So the refusal can be overridden only if the service
@@ -102,9 +102,9 @@ def _shared(directory: ForeignDirectory) -> Problem:
     is_usable = directory.is_writable or bool(directory.data)
     fix = f"set {directory.key} to a directory of its own, such as {directory.path}/{directory.service}"
     return Problem(
-        _id(directory.service),
+        _get_refusal_id(directory.service),
         (),
-        f"{directory.path} has files that the service {directory.service} did not write: {_names(directory.others)}",
+        f"{directory.path} has files that the service {directory.service} did not write: {_format_names(directory.others)}",
         f"{fix}; to share it, accept this: those files are never touched"
         if is_usable
         else f"{fix}. It cannot be shared, because the service's user may not write there",
@@ -112,11 +112,11 @@ def _shared(directory: ForeignDirectory) -> Problem:
     )
 
 
-def _id(service: str) -> str:
+def _get_refusal_id(service: str) -> str:
     return FOREIGN_IDS.get(service, FOREIGN_IDS[""])
 
 
-def _names(names: Sequence[str]) -> str:
+def _format_names(names: Sequence[str]) -> str:
     """Return the first few file names for a message, with unprintable ones quoted."""
     printable = [quoted_if_unprintable(name) for name in names[:SHOWN]]
     return ", ".join(printable) + (" …" if len(names) > SHOWN else "")

@@ -15,7 +15,7 @@ from mesosctl.model import Cluster
 from mesosctl.problems import Problem
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal for each set of packages that would be removed, shared by the hosts that it applies to."""
     hosts_by_packages: dict[PackageFacts, list[str]] = {}
     for host in cluster.hosts:

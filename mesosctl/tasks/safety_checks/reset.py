@@ -11,13 +11,13 @@ from collections.abc import Collection, Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import bracketed, some
+from mesosctl.support.text import bracket_ipv6, list_some
 
 
-def refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal if resetting `hosts` would leave some ZooKeeper servers running, but not a majority."""
     others = [host for host in cluster.with_role(Role.ZOOKEEPER) if host not in hosts]
-    staying = {bracketed(alias): host.name for host in others for alias in (host.entry, host.address)}
+    staying = {bracket_ipv6(alias): host.name for host in others for alias in (host.entry, host.address)}
 
     for host_facts in facts.values():
         peers = host_facts.zookeeper.peers if host_facts.zookeeper.ours else {}
@@ -26,7 +26,7 @@ def refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Fact
             yield Problem(
                 "zookeeper-members",
                 (),
-                f"{some(left, 'servers')} would be left without a quorum: the ensemble still has {len(peers)} servers",
+                f"{list_some(left, 'servers')} would be left without a quorum: the ensemble still has {len(peers)} servers",
                 "remove the others from the ensemble first, one at a time: `mesosctl bootstrap` after each change",
             )
             return

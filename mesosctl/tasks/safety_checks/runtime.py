@@ -12,12 +12,12 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability, MarathonKind, MesosKind, MesosTarball
 from mesosctl.tasks.mesos.package import CURRENT
-from mesosctl.tasks.mesos.tarball import APACHE, BUNDLED, runtime_of
+from mesosctl.tasks.mesos.tarball import APACHE, BUNDLED, detect_runtime
 
 NAMES = {BUNDLED: "the bundled runtime", APACHE: "Apache Mesos"}
 
 
-def declared(cluster: Cluster, facts: Facts, program: str, present: str) -> str:
+def predict_runtime(cluster: Cluster, facts: Facts, program: str, present: str) -> str:
     """Return the runtime that a program on a host will have once the inventory is applied: `bundled` or `apache`.
 
     The result is "" if the distribution is `preinstalled` and the program is missing. `present` is the program's
@@ -30,11 +30,11 @@ def declared(cluster: Cluster, facts: Facts, program: str, present: str) -> str:
     if isinstance(cluster.distribution, MesosTarball):
         if (CURRENT, cluster.distribution.sha256) in facts.releases:
             return present
-        return runtime_of(cluster, cluster.distribution)
+        return detect_runtime(cluster, cluster.distribution)
     return APACHE
 
 
-def marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> MarathonKind:
+def detect_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> MarathonKind:
     """Return which Marathon a cluster runs. It is the bundled one with every distribution, unless a host has
     another.
     """

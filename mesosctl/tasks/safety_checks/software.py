@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
-from mesosctl.tasks.mesos.python import python_of, runs_bundled
+from mesosctl.tasks.mesos.python import choose_python, runs_bundled
 from mesosctl.tasks.proxy import maven
 from mesosctl.tasks.zookeeper import package
 
@@ -24,17 +24,17 @@ OLDEST_KERNEL = 4, 12
 """
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield refusals for missing programs, old kernels, a ZooKeeper that would be replaced, and a missing Python."""
-    yield from _without_program(cluster, facts)
-    yield from _old_kernels(cluster, facts)
+    yield from _check_preinstalled_programs(cluster, facts)
+    yield from _check_kernel_versions(cluster, facts)
 
     for host in cluster.hosts:
         host_facts = facts.get(host.name)
         if not host_facts:
             continue
 
-        if host.has(Role.ZOOKEEPER) and _pinned_replaces_server(cluster, host_facts):
+        if host.has(Role.ZOOKEEPER) and _would_replace_foreign_zookeeper(cluster, host_facts):
             yield Problem(
                 "zookeeper-package",
                 (host.name,),
@@ -44,7 +44,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 may_be_accepted=True,
             )
 
-        if runs_bundled(cluster, host, host_facts) and not python_of(host_facts):
+        if runs_bundled(cluster, host, host_facts) and not choose_python(host_facts):
             yield Problem(
                 "mesos-python",
                 (host.name,),
@@ -54,10 +54,10 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             )
 
 
-def maven_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def check_maven_settings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse a Maven settings file into which the proxy cannot be merged."""
     for name, host_facts in facts.items():
-        for path, reason in maven.unmergeable(cluster, host_facts).items():
+        for path, reason in maven.find_unmergeable_files(cluster, host_facts).items():
             yield Problem(
                 "maven-settings",
                 (name,),
@@ -66,18 +66,18 @@ def maven_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Pro
             )
 
 
-def _pinned_replaces_server(cluster: Cluster, facts: Facts) -> bool:
+def _would_replace_foreign_zookeeper(cluster: Cluster, facts: Facts) -> bool:
     """Whether mesosctl's default ZooKeeper release would replace a server of another version that it did not install.
 
     That release is used if the host has no ZooKeeper package and the inventory sets no tarball, so nobody has chosen
     its version.
     """
-    is_pinned = not cluster.zookeeper.tarball and package.release(cluster, facts) is not None
+    is_pinned = not cluster.zookeeper.tarball and package.choose_tarball(cluster, facts) is not None
     is_foreign = facts.zookeeper.config != "absent" and not facts.zookeeper.ours
     return is_pinned and is_foreign and facts.zookeeper.version != package.PINNED_VERSION
 
 
-def _old_kernels(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_kernel_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse a kernel that is too old for the bundled agent.
 
     The operator may override this, because vendors backport features to older kernels.
@@ -99,7 +99,7 @@ def _old_kernels(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
             )
 
 
-def _without_program(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_preinstalled_programs(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to take over a running, preinstalled program if its file is not where the inventory says.
 
     The running process would be stopped, and the service that replaces it could not start.

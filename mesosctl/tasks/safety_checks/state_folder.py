@@ -14,27 +14,27 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.record import read_cached
-from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.model.state import ClusterState, read_lines_or_empty
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks.record import folder
-from mesosctl.tasks.ssh.keys import key_of
+from mesosctl.tasks.ssh.keys import extract_key
 
 COPIED_INVENTORY = "copied-inventory"
 SHARED_SECRETS = "shared-secrets"
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to use a state folder that belongs to a cluster with other servers.
 
     The exception is a rebuilt cluster, whose hosts are all new and whose secrets were imported for this inventory.
     """
-    other_servers = folder.other_servers(cluster, facts) if facts else set()
+    other_servers = folder.find_foreign_servers(cluster, facts) if facts else set()
     if not other_servers:
         return
 
     what = (
-        f"{cluster.name} is the name of a cluster with other servers ({some(sorted(other_servers), 'servers')}), whose "
+        f"{cluster.name} is the name of a cluster with other servers ({list_some(sorted(other_servers), 'servers')}), whose "
         "passwords and keys these hosts would get"
     )
     if not folder.is_rebuilt(cluster, facts):
@@ -49,7 +49,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         yield Problem(COPIED_INVENTORY, (), what, fix, may_be_accepted=True)
 
 
-def twins(cluster: Cluster) -> Iterator[Problem]:
+def find_clusters_sharing_secrets(cluster: Cluster) -> Iterator[Problem]:
     """Yield a warning for each other cluster on this machine that has the same secrets.
 
     Earlier releases gave the same secrets to clusters with the same name.
@@ -59,21 +59,25 @@ def twins(cluster: Cluster) -> Iterator[Problem]:
 
     for path in sorted(state.folder.parent.glob(f"*/{state.record.name}")):
         other_state = ClusterState(path.parent)
-        shared = dict(_shared(state, other_state)) if other_state != state else {}
+        shared = dict(_find_shared_secrets(state, other_state)) if other_state != state else {}
         if not shared or not record:
             continue
 
         other_record = read_cached(other_state)
         if other_record and other_record.id != record.id:
-            servers = some(sorted(other_record.routes), "servers")
+            servers = list_some(sorted(other_record.routes), "servers")
             what = f"this cluster and {other_record.name} ({servers}) have {', and '.join(shared)}"
             fix = f"run {' and '.join(shared.values())} for each of the two clusters"
             yield Problem(SHARED_SECRETS, (), what, fix, severity=Severity.WARNING, title="shared secrets")
 
 
-def _shared(state: ClusterState, other: ClusterState) -> Iterator[tuple[str, str]]:
+def _find_shared_secrets(state: ClusterState, other: ClusterState) -> Iterator[tuple[str, str]]:
     """Yield a description of each kind of secret that both folders have, with the command that replaces it."""
-    if (authorities := lines_of(state.authorities)) and authorities == lines_of(other.authorities):
+    if (authorities := read_lines_or_empty(state.authorities)) and authorities == read_lines_or_empty(
+        other.authorities
+    ):
         yield "the same certificate authority and passwords", "`mesosctl secure --rotate`"
-    if {*map(key_of, lines_of(state.node_public))} & {*map(key_of, lines_of(other.node_public))}:
+    if {*map(extract_key, read_lines_or_empty(state.node_public))} & {
+        *map(extract_key, read_lines_or_empty(other.node_public))
+    }:
         yield "the same SSH keys", "`mesosctl keys rotate`"

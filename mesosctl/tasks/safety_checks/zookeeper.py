@@ -14,26 +14,26 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF, Peer, ZooKeeperFacts, ZooKeeperProcess
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.zookeeper import place as zookeeper_place
-from mesosctl.tasks.zookeeper.members import ensembles
+from mesosctl.tasks.zookeeper.members import find_configured_ensembles
 
 SPARE_MB = 64
 """The space that must remain free on the file system to which data is moved."""
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name in facts:
-            yield from _foreign(cluster, host, facts[host.name])
-            yield from _unread(host, facts[host.name].zookeeper)
-            yield from _without_log(host, facts[host.name].zookeeper)
-            yield from _place(cluster, host, facts[host.name])
-    yield from _own_ids(cluster, facts)
-    yield from _ports(cluster, facts)
+            yield from _check_foreign_server(cluster, host, facts[host.name])
+            yield from _check_readable(host, facts[host.name].zookeeper)
+            yield from _check_transaction_log(host, facts[host.name].zookeeper)
+            yield from _check_data_move(cluster, host, facts[host.name])
+    yield from _check_server_ids(cluster, facts)
+    yield from _check_peer_ports(cluster, facts)
 
 
-def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+def _check_foreign_server(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Refuse a ZooKeeper that mesosctl did not install, if it runs in the way of ours or its data would be moved.
 
     This adds what the general check in `ownership.py` cannot know. A running server is allowed if mesosctl's service
@@ -42,7 +42,7 @@ def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     server = facts.zookeeper
     for process in server.processes:
         is_managed = process.config == f"{CONF}/zoo.cfg" and (server.ours or process.unit == "zookeeper.service")
-        if not is_managed and _collides(cluster, process) and not _in_place(cluster, facts, process):
+        if not is_managed and _collides(cluster, process) and not _can_take_over(cluster, facts, process):
             yield Problem(
                 "zookeeper-foreign",
                 (host.name,),
@@ -54,7 +54,7 @@ def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
             return
 
     # `present` is not None only if the server has data that would have to move.
-    if not server.ours and zookeeper_place.present(cluster, facts) is not None:
+    if not server.ours and zookeeper_place.find_place_before_move(cluster, facts) is not None:
         yield Problem(
             "zookeeper-foreign",
             (host.name,),
@@ -64,11 +64,11 @@ def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
         )
 
 
-def _in_place(cluster: Cluster, facts: Facts, process: ZooKeeperProcess) -> bool:
+def _can_take_over(cluster: Cluster, facts: Facts, process: ZooKeeperProcess) -> bool:
     """Whether mesosctl's service can replace a running server: it has the same data and port, and nothing must move."""
     zookeeper = cluster.zookeeper
     has_same_data_and_port = (process.data_dir, process.port) == (zookeeper.data_dir, str(zookeeper.client_port))
-    return has_same_data_and_port and zookeeper_place.present(cluster, facts) is None
+    return has_same_data_and_port and zookeeper_place.find_place_before_move(cluster, facts) is None
 
 
 def _collides(cluster: Cluster, process: ZooKeeperProcess) -> bool:
@@ -82,22 +82,22 @@ def _collides(cluster: Cluster, process: ZooKeeperProcess) -> bool:
         process.config == f"{CONF}/zoo.cfg"
         or process.unit == "zookeeper.service"
         or process.port in {"", *ports}
-        or process.data_dir in {"", *_declared(cluster)}
+        or process.data_dir in {"", *_list_declared_directories(cluster)}
     )
 
 
-def _declared(cluster: Cluster) -> list[str]:
+def _list_declared_directories(cluster: Cluster) -> list[str]:
     """Return the inventory's data directory, and its log directory if that is another one."""
     zookeeper = cluster.zookeeper
     return list(dict.fromkeys((zookeeper.data_dir, zookeeper.data_log_dir or zookeeper.data_dir)))
 
 
-def _key(cluster: Cluster, path: str) -> str:
+def _get_inventory_key(cluster: Cluster, path: str) -> str:
     """Return the key of the inventory that declares the directory `path`."""
     return "zookeeper.data_dir" if path == cluster.zookeeper.data_dir else "zookeeper.data_log_dir"
 
 
-def _unread(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
+def _check_readable(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
     """Refuse an unreadable zoo.cfg or data directory, because it is then unknown whether there is data to lose."""
     if server.config == "unreadable":
         yield Problem(
@@ -117,12 +117,12 @@ def _unread(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
             )
 
 
-def _without_log(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
+def _check_transaction_log(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
     """Refuse to start a stopped server that has snapshots, but nothing in its separate log directory.
 
     The log may be on a disk that is not mounted, and the server would start without its latest changes.
     """
-    data, log = server.directory(server.data_dir), server.directory(server.log_dir)
+    data, log = server.get_directory(server.data_dir), server.get_directory(server.log_dir)
     is_stopped = server.started and server.mode == "silent"
     has_lost_log = server.log_dir != server.data_dir and data.commits and not log.logs
     if is_stopped and has_lost_log:
@@ -136,13 +136,13 @@ def _without_log(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
         )
 
 
-def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+def _check_data_move(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Refuse to move a server's data to a directory that has another ZooKeeper's data, or too little space.
 
     The transaction log ("log") and all other data ("rest") move separately, and are checked in turn.
     """
     server = facts.zookeeper
-    if zookeeper_place.present(cluster, facts) is None:
+    if zookeeper_place.find_place_before_move(cluster, facts) is None:
         return
 
     zookeeper = cluster.zookeeper
@@ -150,7 +150,7 @@ def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
         ("rest", server.data_dir, zookeeper.data_dir),
         ("log", server.log_dir, zookeeper.data_log_dir or zookeeper.data_dir),
     ):
-        source, target = server.directory(old), server.directory(new)
+        source, target = server.get_directory(old), server.get_directory(new)
         # Nothing moves if both paths lead to the same directory.
         if old == new or (source.identity and source.identity == target.identity):
             continue
@@ -167,7 +167,7 @@ def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
                 "zookeeper-directory",
                 (host.name,),
                 f"the data would move from {old} to {new}, which holds another ZooKeeper's data",
-                f"choose an empty directory ({_key(cluster, new)}), or move away the contents of {new}",
+                f"choose an empty directory ({_get_inventory_key(cluster, new)}), or move away the contents of {new}",
             )
             return
 
@@ -177,21 +177,21 @@ def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
                 (host.name,),
                 f"the data would move from {old} to {new}: they take {server.size_mb} MB, and {target.mount} has "
                 f"{target.free_mb} MB free",
-                f"free some space, or choose another directory ({_key(cluster, new)})",
+                f"free some space, or choose another directory ({_get_inventory_key(cluster, new)})",
             )
             return
 
 
-def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to change a server's id. The server would forget its votes, and could vote twice."""
-    configured = ensembles(cluster, facts)
+    configured = find_configured_ensembles(cluster, facts)
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name in facts:
             yield from _check_myid(cluster, host, facts[host.name], configured)
 
     # For a host without a known `myid`, compare the inventory with the id that the servers' zoo.cfg gives its address.
     hosts_by_address = {
-        bracketed(alias): host for host in cluster.with_role(Role.ZOOKEEPER) for alias in (host.entry, host.address)
+        bracket_ipv6(alias): host for host in cluster.with_role(Role.ZOOKEEPER) for alias in (host.entry, host.address)
     }
     reported: set[str] = set()
     for ensemble in configured:
@@ -199,7 +199,7 @@ def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             peer_host = hosts_by_address.get(peer.address)
             if not peer_host or peer_host.zookeeper_id == number or peer_host.name in reported:
                 continue
-            if _myid(cluster, facts.get(peer_host.name)):
+            if _get_myid(cluster, facts.get(peer_host.name)):
                 continue
 
             reported.add(peer_host.name)
@@ -215,12 +215,12 @@ def _check_myid(
     cluster: Cluster, host: Host, facts: Facts, configured: Sequence[Mapping[int, Peer]]
 ) -> Iterator[Problem]:
     """Refuse a `myid` that contradicts the inventory or the `configured` ensembles, and say which of them is wrong."""
-    myid = _myid(cluster, facts)
+    myid = _get_myid(cluster, facts)
     if not myid:
         return
 
     path = f"{facts.zookeeper.data_dir or cluster.zookeeper.data_dir}/myid"
-    addresses = {bracketed(host.entry), bracketed(host.address)}
+    addresses = {bracket_ipv6(host.entry), bracket_ipv6(host.address)}
     configured_ids = {
         number for ensemble in configured for number, peer in ensemble.items() if peer.address in addresses
     }
@@ -254,15 +254,15 @@ def _check_myid(
     yield Problem("zookeeper-id", (host.name,), what, fix)
 
 
-def _myid(cluster: Cluster, facts: Facts | None) -> str:
+def _get_myid(cluster: Cluster, facts: Facts | None) -> str:
     """Return the content of `myid` in a host's current data directory, or else in the declared one; "" if unknown."""
     if facts is None:
         return ""
     server = facts.zookeeper
-    return server.directory(server.data_dir or cluster.zookeeper.data_dir).myid
+    return server.get_directory(server.data_dir or cluster.zookeeper.data_dir).myid
 
 
-def _ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_peer_ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to change the peer or election port of a running ensemble.
 
     The servers restart one at a time, and would not find each other while their ports differ.

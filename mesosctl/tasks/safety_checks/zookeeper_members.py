@@ -16,20 +16,27 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper import minority
-from mesosctl.tasks.zookeeper.members import emptied, ensembles, is_set_up, majorities_meet, server_data, unread
+from mesosctl.tasks.zookeeper.members import (
+    find_configured_ensembles,
+    find_emptied_servers,
+    find_previous_ensembles,
+    get_server_data,
+    is_set_up,
+    majorities_meet,
+)
 
 RESTORE = "mesosctl restore FILE restores a backup, and keeps its tasks. Without one: mesosctl recover without-backup"
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    yield from _members(cluster, facts)
-    yield from _joining(cluster, facts)
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    yield from _check_member_change(cluster, facts)
+    yield from _check_joining_ids(cluster, facts)
 
 
-def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse a change of members after which a leader could be elected that lacks the latest commits.
 
     Each ensemble that the servers run with, or are configured for, is compared with the inventory's. Every majority of
@@ -37,24 +44,24 @@ def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     are a minority, and all other reachable members are in the quorum.
     """
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
-    if not any(server_data(cluster, host_facts).commits for host_facts in facts.values()):
-        yield from _nothing_found(cluster, facts)
+    if not any(get_server_data(cluster, host_facts).commits for host_facts in facts.values()):
+        yield from _check_empty_ensemble(cluster, facts)
         return
 
-    if standalone_refusals := list(_standalone(cluster, facts)):
+    if standalone_refusals := list(_check_standalone_growth(cluster, facts)):
         yield from standalone_refusals
         return
 
-    yield from _unfinished(cluster, facts)
-    for ensemble in [*unread(cluster, facts), *ensembles(cluster, facts)]:
+    yield from _check_interrupted_change(cluster, facts)
+    for ensemble in [*find_previous_ensembles(cluster, facts), *find_configured_ensembles(cluster, facts)]:
         old, new = set(ensemble), set(members)
         if not majorities_meet(old, new):
             yield Problem(
                 "zookeeper-members",
                 (),
-                f"the ensemble has the servers {_list(old)}, the inventory {_list(new)}: in one step a majority of "
+                f"the ensemble has the servers {_format_ids(old)}, the inventory {_format_ids(new)}: in one step a majority of "
                 "the new servers could elect a leader that has not seen the last commits",
-                f"{_one_step(old, new)}, bootstrap, then take the next step. `mesosctl bootstrap` without --limit does "
+                f"{_explain_next_step(old, new)}, bootstrap, then take the next step. `mesosctl bootstrap` without --limit does "
                 "that by itself if it reaches the hosts that leave: keep them in the inventory until then",
             )
             return
@@ -67,16 +74,16 @@ def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             if host.name in facts and host not in emptied_hosts
         )
         if emptied_hosts and (len(emptied_hosts) >= majority(len(old)) or not do_others_serve):
-            yield _without_data(cluster, facts, sorted(host.name for host in emptied_hosts))
+            yield _make_lost_data_refusal(cluster, facts, sorted(host.name for host in emptied_hosts))
             return
 
 
-def _without_data(cluster: Cluster, facts: Mapping[str, Facts], lost: Sequence[str]) -> Problem:
+def _make_lost_data_refusal(cluster: Cluster, facts: Mapping[str, Facts], lost: Sequence[str]) -> Problem:
     """Return the refusal for the servers in `lost`, whose data is gone. They may join only an ensemble with a
     leader.
     """
-    if servers := minority.find(cluster, facts):
-        return servers.problem(cluster)
+    if servers := minority.find_minority(cluster, facts):
+        return servers.to_problem(cluster)
 
     others = ",".join(host.name for host in cluster.with_role(Role.ZOOKEEPER) if host.name not in lost)
     return Problem(
@@ -89,7 +96,7 @@ def _without_data(cluster: Cluster, facts: Mapping[str, Facts], lost: Sequence[s
     )
 
 
-def _unfinished(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_interrupted_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to remove a server while an earlier, interrupted change of members has not reached all servers.
 
     It is then no longer known which servers left in that change, and they may have the last commits. The removal is
@@ -100,27 +107,27 @@ def _unfinished(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
     if any(host.name in facts and facts[host.name].zookeeper.mode in ("leader", "standalone") for host in staying):
         return
 
-    for old in unread(cluster, facts):
+    for old in find_previous_ensembles(cluster, facts):
         if old - new:
             yield Problem(
                 "zookeeper-unfinished",
                 (),
-                f"an earlier change of ZooKeeper was interrupted, and servers {_list(old)} have not all read it: to "
-                f"remove server {_list(old - new)} now could lose the last commits",
-                f"run `mesosctl bootstrap` with the servers {_list(old)} first, then remove one",
+                f"an earlier change of ZooKeeper was interrupted, and servers {_format_ids(old)} have not all read it: to "
+                f"remove server {_format_ids(old - new)} now could lose the last commits",
+                f"run `mesosctl bootstrap` with the servers {_format_ids(old)} first, then remove one",
                 may_be_accepted=True,
             )
             return
 
 
-def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_empty_ensemble(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Check a run in which no reachable server has data that clients wrote.
 
     That is normal for a first bootstrap, even an interrupted one. It is refused if servers had data before, or if an
     unreachable server may have data and the empty ones form a majority.
     """
     members = cluster.with_role(Role.ZOOKEEPER)
-    for directory, names in emptied(cluster, facts).items():
+    for directory, names in find_emptied_servers(cluster, facts).items():
         yield Problem(
             "zookeeper-data",
             tuple(names),
@@ -135,21 +142,23 @@ def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Pro
         yield Problem(
             "zookeeper-unknown",
             (),
-            f"{some(unreached, 'servers')} cannot be reached, and the other servers are empty: they would elect a "
+            f"{list_some(unreached, 'servers')} cannot be reached, and the other servers are empty: they would elect a "
             "leader, and any data on the unreachable servers would be lost",
             "run this again when all ZooKeeper servers can be reached",
             may_be_accepted=True,
         )
 
 
-def after_reset(cluster: Cluster, facts: Mapping[str, Facts], selected: Collection[str]) -> Iterator[Problem]:
+def check_data_kept_by_reset(
+    cluster: Cluster, facts: Mapping[str, Facts], selected: Collection[str]
+) -> Iterator[Problem]:
     """Refuse to install a majority of empty servers next to servers whose data `mesosctl reset` has kept.
 
     A reset removes zoo.cfg, so the other checks see no ensemble for that data. The empty servers could elect a leader
     that erases it. `selected` has the names of the hosts that the run installs.
     """
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
-    kept = [name for name in servers if name in facts and server_data(cluster, facts[name]).commits]
+    kept = [name for name in servers if name in facts and get_server_data(cluster, facts[name]).commits]
     if not kept or any(facts[name].zookeeper.config != "absent" for name in kept):
         return
 
@@ -160,14 +169,14 @@ def after_reset(cluster: Cluster, facts: Mapping[str, Facts], selected: Collecti
         yield Problem(
             "zookeeper-data",
             tuple(empty),
-            f"only {some(kept, 'servers')} kept ZooKeeper's data, and these empty servers could elect a leader that "
+            f"only {list_some(kept, 'servers')} kept ZooKeeper's data, and these empty servers could elect a leader that "
             "erases them",
             f"install a bare majority first: `mesosctl bootstrap --limit {first_majority}`, then run this again",
             may_be_accepted=True,
         )
 
 
-def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
+def check_data_before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
     """Return refusals for merely starting ZooKeeper if most or all of its servers have lost their data.
 
     Nothing is refused unless all servers were reached, because the others may have the data.
@@ -176,13 +185,13 @@ def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
     if set(names) - facts.keys():
         return []
 
-    if not any(server_data(cluster, facts[name]).commits for name in names):
-        return list(_nothing_found(cluster, facts))
-    servers = minority.find(cluster, facts)
-    return [servers.problem(cluster)] if servers and len(servers.empty) >= servers.quorum else []
+    if not any(get_server_data(cluster, facts[name]).commits for name in names):
+        return list(_check_empty_ensemble(cluster, facts))
+    servers = minority.find_minority(cluster, facts)
+    return [servers.to_problem(cluster)] if servers and len(servers.empty) >= servers.quorum else []
 
 
-def _one_step(old: set[int], new: set[int]) -> str:
+def _explain_next_step(old: set[int], new: set[int]) -> str:
     """Return advice on the one server to add or remove first, on the way from the ids `old` to `new`."""
     joining, leaving = sorted(new - old), sorted(old - new)
     if joining:
@@ -190,7 +199,7 @@ def _one_step(old: set[int], new: set[int]) -> str:
     return f"change one server at a time: remove server {leaving[0]} only"
 
 
-def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_standalone_growth(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to grow a standalone server with data to three or more servers in one step.
 
     The empty servers could outvote it. Growing to two is safe, because both are then needed for a quorum.
@@ -201,7 +210,7 @@ def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
 
     for host in members:
         host_facts = facts.get(host.name)
-        if host_facts and _is_alone(host_facts.zookeeper) and server_data(cluster, host_facts).commits:
+        if host_facts and _is_standalone(host_facts.zookeeper) and get_server_data(cluster, host_facts).commits:
             yield Problem(
                 "zookeeper-standalone",
                 (host.name,),
@@ -210,18 +219,18 @@ def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
             )
 
 
-def _is_alone(server: ZooKeeperFacts) -> bool:
+def _is_standalone(server: ZooKeeperFacts) -> bool:
     return server.config == "read" and (server.mode == "standalone" or not server.peers)
 
 
-def _joining(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_joining_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to add a server whose id is smaller than an existing one to a running ensemble of ZooKeeper 3.4.
 
     That version, which Ubuntu 22.04 has, learns about new servers only when it restarts. Until then it accepts
     connections only from servers with a larger id (see its QuorumCnxManager).
     """
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
-    previous_ensembles = list(unread(cluster, facts))
+    previous_ensembles = list(find_previous_ensembles(cluster, facts))
 
     for server in (host_facts.zookeeper for host_facts in facts.values()):
         old = previous_ensembles[0] if server.pending and previous_ensembles else set(server.peers)
@@ -238,5 +247,5 @@ def _joining(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             return
 
 
-def _list(numbers: set[int]) -> str:
+def _format_ids(numbers: set[int]) -> str:
     return ", ".join(str(number) for number in sorted(numbers))

@@ -18,10 +18,10 @@ from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 from mesosctl.tasks.status import majority
-from mesosctl.tasks.zookeeper.members import majorities_meet, server_data
+from mesosctl.tasks.zookeeper.members import get_server_data, majorities_meet
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal for each member of the main ensemble whose own zoo.cfg would have let it have another leader.
 
     The main ensemble is the set of server ids that the most servers with data are configured for. `facts` is what each
@@ -34,7 +34,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     }
 
     with_data = {
-        name: host_facts for name, (_, host_facts) in servers.items() if server_data(cluster, host_facts).commits
+        name: host_facts for name, (_, host_facts) in servers.items() if get_server_data(cluster, host_facts).commits
     }
     votes = Counter(frozenset(host_facts.zookeeper.peers) for host_facts in with_data.values())
     main = set(max(votes, key=lambda ensemble: (votes[ensemble], len(ensemble)), default=frozenset()))
@@ -51,16 +51,16 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         yield Problem(
             "zookeeper-members",
             (name,),
-            f"its zoo.cfg has the servers {_list(own)}, but other hosts have {_list(main)}: it may have had a leader "
+            f"its zoo.cfg has the servers {_format_ids(own)}, but other hosts have {_format_ids(main)}: it may have had a leader "
             "of its own, and its data could replace the ensemble's",
-            _rejoin(cluster, name, host_facts)
+            _explain_rejoining(cluster, name, host_facts)
             if has_majority
             else "make all ZooKeeper hosts reachable. If no majority has the same zoo.cfg, find out which server has "
             "the cluster's data; stop the others, and move their zoo.cfg and version-2 folders away",
         )
 
 
-def _rejoin(cluster: Cluster, name: str, facts: Facts) -> str:
+def _explain_rejoining(cluster: Cluster, name: str, facts: Facts) -> str:
     """Return advice with a command that sets a server's data and zoo.cfg aside, so that it can rejoin empty."""
     data = facts.zookeeper.data_dir or cluster.zookeeper.data_dir
     folders = dict.fromkeys((data, facts.zookeeper.log_dir or data))
@@ -73,5 +73,5 @@ def _rejoin(cluster: Cluster, name: str, facts: Facts) -> str:
     )
 
 
-def _list(numbers: set[int]) -> str:
+def _format_ids(numbers: set[int]) -> str:
     return ", ".join(map(str, sorted(numbers)))

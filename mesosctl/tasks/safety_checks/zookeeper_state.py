@@ -16,7 +16,7 @@ from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Role
 from mesosctl.model.vault import OBTAIN
 from mesosctl.problems import Problem
-from mesosctl.support.text import bracketed, some
+from mesosctl.support.text import bracket_ipv6, list_some
 from mesosctl.tasks.common import configuration_directory, has_made_login, zookeeper_logins
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.status import majority
@@ -24,16 +24,16 @@ from mesosctl.tasks.status import majority
 _LOCKED_OUT = "could not change their data: no master would lead, and Marathon would not start"
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    owners = _owners(facts)
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    owners = _list_state_owners(facts)
     if owners and cluster.with_role(Role.ZOOKEEPER):
-        yield from _other_ensemble(cluster, facts, owners)
-        yield from _other_login(cluster, facts)
+        yield from _check_ensemble_replaced(cluster, facts, owners)
+        yield from _check_login_changed(cluster, facts)
     elif cluster.with_role(Role.ZOOKEEPER):
-        yield from _kept_data(cluster, facts)
+        yield from _check_kept_data_accessible(cluster, facts)
 
 
-def _owners(facts: Mapping[str, Facts]) -> list[Configured]:
+def _list_state_owners(facts: Mapping[str, Facts]) -> list[Configured]:
     """Return the current configuration of each master and Marathon that has state in ZooKeeper."""
     programs = [
         program for host_facts in facts.values() for program in (host_facts.mesos.master, host_facts.mesos.marathon)
@@ -41,18 +41,20 @@ def _owners(facts: Mapping[str, Facts]) -> list[Configured]:
     return [program for program in programs if program and program.started and program.zookeeper]
 
 
-def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[Configured]) -> Iterator[Problem]:
+def _check_ensemble_replaced(
+    cluster: Cluster, facts: Mapping[str, Facts], owners: list[Configured]
+) -> Iterator[Problem]:
     """Refuse an inventory that has none of the ZooKeeper servers that `owners` use, if its own servers are empty."""
     members = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
     current_servers = sorted({server.rpartition(":")[0] for owner in owners for server in owner.zookeeper})
-    inventory_addresses = {name for host in cluster.hosts for name in map(bracketed, host.aliases)}
-    inventory_addresses |= {address for member in members for address in _former_address(member)}
+    inventory_addresses = {name for host in cluster.hosts for name in map(bracket_ipv6, host.aliases)}
+    inventory_addresses |= {address for member in members for address in _find_own_peer_addresses(member)}
 
     if inventory_addresses.isdisjoint(current_servers) and not any(map(_has_data, members)):
         yield Problem(
             "zookeeper-replaced",
             (),
-            f"the state of Mesos and Marathon is in ZooKeeper on {some(current_servers, 'servers')}, and none of these "
+            f"the state of Mesos and Marathon is in ZooKeeper on {list_some(current_servers, 'servers')}, and none of these "
             "servers is in the inventory: the new servers are empty, and every app would be forgotten",
             "keep the old servers in the inventory, add the new ones one at a time, then remove the old ones one at a "
             "time",
@@ -60,13 +62,13 @@ def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[C
         )
 
 
-def _other_login(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_login_changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse a run after which masters or Marathon would log in to ZooKeeper with other credentials than now.
 
     A host that was restored from an old snapshot still has the credentials from before a rotation of the secrets. Such
     a host is ignored, unless a majority of the ZooKeeper servers has that old data too.
     """
-    reverted = authority.behind(cluster, facts)
+    reverted = authority.find_hosts_behind(cluster, facts)
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     with_old_data = [name for name in servers if name in reverted and _has_data(facts[name])]
     is_data_reverted = len(with_old_data) >= majority(len(servers))
@@ -75,24 +77,26 @@ def _other_login(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
     }
 
     login_hashes = {hashlib.sha256(login.encode()).hexdigest() for login in zookeeper_logins(cluster)}
-    if all(owner.login in ("", *login_hashes) for owner in _owners(relevant_facts)):
+    if all(owner.login in ("", *login_hashes) for owner in _list_state_owners(relevant_facts)):
         return
 
     what = f"Mesos and Marathon would log in to ZooKeeper as a different user, and {_LOCKED_OUT}"
-    fix = _way(cluster)
+    fix = _explain_login_fix(cluster)
     if is_data_reverted and len(with_old_data) < len(servers):
-        what = f"most ZooKeeper servers ({some(with_old_data, 'servers')}) have data from before a rotation: {what}"
+        what = (
+            f"most ZooKeeper servers ({list_some(with_old_data, 'servers')}) have data from before a rotation: {what}"
+        )
         fix = f"switch them off, and continue with the later data: mesosctl recover quorum {' '.join(with_old_data)}"
     yield Problem("zookeeper-login", (), what, fix, may_be_accepted=True)
 
 
-def _kept_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_kept_data_accessible(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to install over ZooKeeper data of an earlier installation that our credentials cannot change.
 
     After `mesosctl reset`, no master is left whose credentials could be compared. The ACLs in the kept data are
     compared instead.
     """
-    own_acl_ids = set(map(_acl_id, zookeeper_logins(cluster)))
+    own_acl_ids = set(map(_compute_acl_id, zookeeper_logins(cluster)))
     acl_ids_by_host = {host.name: facts[host.name].zookeeper.acl_ids for host in cluster.hosts if host.name in facts}
 
     if locked := tuple(name for name, ids in acl_ids_by_host.items() if ids and own_acl_ids.isdisjoint(ids)):
@@ -113,13 +117,13 @@ def _kept_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
         )
 
 
-def _acl_id(login: str) -> str:
+def _compute_acl_id(login: str) -> str:
     """Return the id by which ZooKeeper's digest scheme stores `user:password` in an ACL."""
     digest = hashlib.sha1(login.encode(), usedforsecurity=False).digest()
     return f"{login.partition(':')[0]}:{base64.b64encode(digest).decode()}"
 
 
-def _way(cluster: Cluster) -> str:
+def _explain_login_fix(cluster: Cluster) -> str:
     """Return advice on how to get the credentials that the cluster uses now."""
     if has_made_login(cluster):
         return f"this control machine lacks the cluster's passwords: {OBTAIN}"
@@ -132,13 +136,13 @@ def _way(cluster: Cluster) -> str:
     )
 
 
-def _former_address(facts: Facts) -> list[str]:
+def _find_own_peer_addresses(facts: Facts) -> list[str]:
     """Return the address that a host's zoo.cfg gives to the host's own id, as a list that may be empty.
 
     This recognises a server whose address has changed since.
     """
     server = facts.zookeeper
-    own_id = server.directory(server.data_dir).myid
+    own_id = server.get_directory(server.data_dir).myid
     return [peer.address for number, peer in server.peers.items() if str(number) == own_id]
 
 

@@ -14,20 +14,22 @@ from mesosctl.problems import Problem
 from mesosctl.tasks.zookeeper import members, snapshots, versions
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    yield from _stalling(cluster, facts)
-    yield from _without_snapshot(cluster, facts)
+def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    yield from _check_stalling_release(cluster, facts)
+    yield from _check_missing_snapshot(cluster, facts)
 
 
-def _stalling(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_stalling_release(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse a change of members if the running or the declared release can stall on one (ZOOKEEPER-3829).
 
     Only a running ensemble is in danger, because servers that are all stopped read the same members when they start.
     """
     serving = [host for host in facts.values() if host.zookeeper.serves]
-    releases = [release for host in serving for release in (host.zookeeper.version, versions.declared(cluster, host))]
+    releases = [
+        release for host in serving for release in (host.zookeeper.version, versions.predict_version(cluster, host))
+    ]
     faulty = next(filter(versions.stalls_with_new_members, releases), "")
-    if faulty and members.changes(cluster, facts):
+    if faulty and members.plan_changes(cluster, facts):
         yield Problem(
             "zookeeper-version",
             (),
@@ -39,7 +41,7 @@ def _stalling(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]
         )
 
 
-def _without_snapshot(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+def _check_missing_snapshot(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse a server that has a transaction log but no snapshot, because releases after 3.4 do not start that way.
 
     It is allowed if the running or the declared release needs no snapshot, or if the inventory turns that requirement
@@ -51,7 +53,9 @@ def _without_snapshot(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name not in facts or not (server := facts[host.name].zookeeper).lacks_snapshot:
             continue
-        if not any(map(versions.needs_no_snapshot, (server.version, versions.declared(cluster, facts[host.name])))):
+        if not any(
+            map(versions.needs_no_snapshot, (server.version, versions.predict_version(cluster, facts[host.name])))
+        ):
             yield Problem(
                 "zookeeper-snapshot",
                 (host.name,),

@@ -25,7 +25,7 @@ _NO_LINE = "^#$"
 """A pattern that matches no line with a key."""
 
 
-def without_revoked(cluster: Cluster, *, is_thorough: bool) -> list[Command]:
+def build_revoked_key_removal(cluster: Cluster, *, is_thorough: bool) -> list[Command]:
     """Return the resource that deletes the revoked and replaced keys, or an empty list if there are none.
 
     `build_program` explains `is_thorough`.
@@ -34,19 +34,19 @@ def without_revoked(cluster: Cluster, *, is_thorough: bool) -> list[Command]:
     if not _ENCODED_KEY.search(keys):
         return []
 
-    functions = program(keys, is_thorough=is_thorough)
+    functions = build_program(keys, is_thorough=is_thorough)
     check = "! each_file name_file | grep '^still in '"
     return [Command(name=REVOKED_KEYS, check=functions + check, apply=f"{functions}each_file delete_keys\n{check}")]
 
 
-def all_removed(cluster: Cluster) -> Command:
+def build_cluster_key_removal(cluster: Cluster) -> Command:
     """Return the resource with which `mesosctl reset` deletes all of this cluster's keys from the local accounts.
 
     The deletion is its `revert` command. The keys are recognised by the cluster's name in their comment, because a
     block does not say which cluster it belongs to.
     """
     name = cluster.name.replace(".", "[.]")
-    functions = _program(f" mesosctl-{name}( |$)", is_thorough=True)
+    functions = _build_program_for_pattern(f" mesosctl-{name}( |$)", is_thorough=True)
     check = "each_file name_local_file | grep '^still in '"
     return Command(
         name="the cluster's keys in other accounts",
@@ -56,7 +56,7 @@ def all_removed(cluster: Cluster) -> Command:
     )
 
 
-def program(keys: str, *, is_thorough: bool) -> str:
+def build_program(keys: str, *, is_thorough: bool) -> str:
     """Return the shell functions of `accounts.sh`, set up to look for the public keys in `keys`, one on each line.
 
     They always search the local accounts, and the accounts that appear in the host's log of mesosctl's changes. With
@@ -64,13 +64,13 @@ def program(keys: str, *, is_thorough: bool) -> str:
     """
     encoded = sorted({key.replace("+", "[+]") for key in _ENCODED_KEY.findall(keys)})
     pattern = f"[[:blank:]]({'|'.join(encoded)})([[:space:]]|$)" if encoded else _NO_LINE
-    return _program(pattern, is_thorough=is_thorough)
+    return _build_program_for_pattern(pattern, is_thorough=is_thorough)
 
 
-def _program(pattern: str, *, is_thorough: bool) -> str:
-    return f"{_functions()}keys={sh(pattern)} thorough={'1' if is_thorough else ''}\n"
+def _build_program_for_pattern(pattern: str, *, is_thorough: bool) -> str:
+    return f"{_load_functions()}keys={sh(pattern)} thorough={'1' if is_thorough else ''}\n"
 
 
 @functools.cache
-def _functions() -> str:
+def _load_functions() -> str:
     return without_comments(importlib.resources.files(__package__).joinpath("accounts.sh").read_text())

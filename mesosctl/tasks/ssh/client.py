@@ -37,20 +37,20 @@ def resources(cluster: Cluster, host: Host, facts: Facts, *, has_key: bool) -> l
     """
     reaches_nodes = has_key and host.has(Role.MASTER)
     return [
-        _scripts_config(cluster, facts, reaches_nodes=reaches_nodes),
-        *_system_config(cluster, facts, reaches_nodes=reaches_nodes),
-        root_ssh_config.removed(facts),
+        _build_scripts_config(cluster, facts, reaches_nodes=reaches_nodes),
+        *_build_system_config(cluster, facts, reaches_nodes=reaches_nodes),
+        root_ssh_config.build_block_removal(facts),
     ]
 
 
-def _scripts_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool) -> Resource:
+def _build_scripts_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool) -> Resource:
     path = f"{root(facts).home}/{SCRIPTS_SSH_CONFIG}"
     if not reaches_nodes:
         return FileReverted(path=path)
-    return File(path=path, content=_scripts_text(cluster), mode="0600")
+    return File(path=path, content=_render_scripts_config(cluster), mode="0600")
 
 
-def _system_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool) -> list[Resource]:
+def _build_system_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool) -> list[Resource]:
     """Return mesosctl's block for the system-wide configuration, and its removal from the other possible place.
 
     The block goes into a drop-in file if the host's OpenSSH reads those, and otherwise into the main file.
@@ -58,7 +58,7 @@ def _system_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool) -> li
     # A restricted key is left out. sshd would accept it and then refuse the command, so that ssh would never get to ask
     # for root's password.
     key = "" if cluster.hardening.restrict_node_key else node_key_path(facts)
-    text = _system_text(cluster, key) if reaches_nodes else ""
+    text = _render_system_config(cluster, key) if reaches_nodes else ""
 
     has_drop_ins = facts.ssh.has_client_drop_ins
     return [
@@ -72,7 +72,7 @@ def node_key_path(facts: Facts) -> str:
     return f"{root(facts).home}/{NODE_KEY}"
 
 
-def names_among_peers(host: Host) -> list[str]:
+def list_peer_names(host: Host) -> list[str]:
     """Return the names and addresses by which the other hosts may refer to a host.
 
     The host's name is left out if it would lead them to another machine, such as a gateway.
@@ -92,7 +92,7 @@ def _is_named_after_gateway(host: Host) -> bool:
 
 
 @once_per_cluster
-def _scripts_text(cluster: Cluster) -> str:
+def _render_scripts_config(cluster: Cluster) -> str:
     return render(
         "/root/dot-ssh/config_mesosctl",
         unusual_ports=tuple((host.address, host.sshd_port) for host in cluster.hosts if host.sshd_port != USUAL_PORT),
@@ -102,7 +102,7 @@ def _scripts_text(cluster: Cluster) -> str:
 
 
 @once_per_cluster
-def _system_text(cluster: Cluster, key: str) -> str:
+def _render_system_config(cluster: Cluster, key: str) -> str:
     """Return the text of the system-wide block, with the hosts grouped by SSH port, or "" if none needs settings.
 
     `key` is the path of the nodes' key, or "" if a plain `ssh` must not use it.
@@ -111,7 +111,7 @@ def _system_text(cluster: Cluster, key: str) -> str:
     for host in cluster.hosts:
         needs_settings = bool(key) or host.sshd_port != USUAL_PORT
         if needs_settings:
-            names_by_port.setdefault(host.sshd_port, []).extend(names_among_peers(host))
+            names_by_port.setdefault(host.sshd_port, []).extend(list_peer_names(host))
 
     groups = []
     for port, names in names_by_port.items():

@@ -29,20 +29,20 @@ TITLE = "SSH"
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     # The other accounts come last, so that a failure there does not prevent installing or replacing keys.
-    return [*own_resources(cluster, host, facts), *accounts.without_revoked(cluster, is_thorough=False)]
+    return [*build_own_resources(cluster, host, facts), *accounts.build_revoked_key_removal(cluster, is_thorough=False)]
 
 
-def own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def build_own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the SSH resources for root, and for the account that mesosctl logs in to.
 
     They install the operators' keys, the nodes' key, the known hosts and the client's configuration.
     """
-    login = _login(host, facts)
-    folders = [_ssh_folder(user) for user in dict.fromkeys([root(facts), login])]
-    operator_access = _operator_access(cluster, facts, login)
-    known_hosts = Block(path=client.KNOWN_HOSTS, name="nodes", content=_known_hosts(cluster))
+    login = _get_login_user(host, facts)
+    folders = [_build_ssh_folder(user) for user in dict.fromkeys([root(facts), login])]
+    operator_access = _build_operator_access(cluster, facts, login)
+    known_hosts = Block(path=client.KNOWN_HOSTS, name="nodes", content=_render_known_hosts(cluster))
 
-    has_only_revoked_node_key = bool(cluster.keys.node_public) and not _node_key_lines(cluster)
+    has_only_revoked_node_key = bool(cluster.keys.node_public) and not _format_node_key_lines(cluster)
     if cluster.keys.leaves_node_key or has_only_revoked_node_key:
         # This control machine does not have the current nodes' key, so the host's copies of it are left unchanged.
         client_config = client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
@@ -51,70 +51,70 @@ def own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [
         *folders,
         *operator_access,
-        *_authorized_keys(root(facts), facts, name="nodes", lines=_node_key_lines(cluster)),
+        *_build_authorized_keys_block(root(facts), facts, name="nodes", lines=_format_node_key_lines(cluster)),
         known_hosts,
-        _private_node_key(cluster, host, facts),
+        _build_private_node_key(cluster, host, facts),
         *client.resources(cluster, host, facts, has_key=bool(cluster.keys.node_private)),
     ]
 
 
-def remaining_operators(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def build_operator_key_cleanup(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return resources that remove revoked keys from the operators' keys in the account that mesosctl logs in to.
 
     No key is added. The list is empty if the account has no revoked key.
     """
-    login = _login(host, facts)
+    login = _get_login_user(host, facts)
     present = facts.ssh.operator_keys.get(login.name, ())
-    remaining = operator_keys(present, "", cluster.keys.replaced)
-    if remaining == operator_keys(present, "", ""):
+    remaining = merge_operator_keys(present, "", cluster.keys.replaced)
+    if remaining == merge_operator_keys(present, "", ""):
         return []
-    return _authorized_keys(login, facts, name="operator", lines=remaining)
+    return _build_authorized_keys_block(login, facts, name="operator", lines=remaining)
 
 
-def revoked_lines(cluster: Cluster) -> str:
+def list_revoked_keys(cluster: Cluster) -> str:
     """Return the keys that this or any other control machine has revoked or replaced, one on each line."""
     recorded = cluster.record.revoked_keys if cluster.record else ()
     return "\n".join(dict.fromkeys((*cluster.keys.replaced.splitlines(), *recorded)))
 
 
-def _login(host: Host, facts: Facts) -> User:
+def _get_login_user(host: Host, facts: Facts) -> User:
     return user_of(facts, facts.ssh.login or host.ssh.user)
 
 
-def _ssh_folder(user: User) -> Directory:
+def _build_ssh_folder(user: User) -> Directory:
     return Directory(path=f"{user.home}/.ssh", mode="0700", owner=user.name, group=user.group)
 
 
-def _operator_access(cluster: Cluster, facts: Facts, login: User) -> list[Resource]:
+def _build_operator_access(cluster: Cluster, facts: Facts, login: User) -> list[Resource]:
     """Return the resources that authorize all operators' keys for the account `login`."""
     keys = cluster.keys
 
     # The host's present keys stay, so that one operator's run does not lock out another.
     present = (*facts.ssh.operator_keys.get(login.name, ()), *keys.colleagues)
-    lines = operator_keys(present, keys.operator_public, keys.replaced)
-    return _authorized_keys(login, facts, name="operator", lines=lines)
+    lines = merge_operator_keys(present, keys.operator_public, keys.replaced)
+    return _build_authorized_keys_block(login, facts, name="operator", lines=lines)
 
 
-def operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
+def merge_operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
     """Return the lines of authorized_keys in `present` and `own`, without duplicates and without the keys in
     `replaced`.
     """
     lines_by_key: dict[str, str] = {}
     for line in (*present, *own.strip().splitlines()):
-        lines_by_key.setdefault(key_of(line), line)
+        lines_by_key.setdefault(extract_key(line), line)
 
-    replaced_keys = {key_of(line) for line in replaced.splitlines()}
+    replaced_keys = {extract_key(line) for line in replaced.splitlines()}
     return "\n".join(line for key, line in lines_by_key.items() if key not in replaced_keys)
 
 
-def key_of(line: str) -> str:
+def extract_key(line: str) -> str:
     """Return the key's type and base64 text in a line of authorized_keys, without options and comment."""
     without_quoted_text = re.sub(r'"(?:\\"|[^"])*"', '""', line)
     match = re.search(r"(?:^|\s)([\w.@-]+)[ \t]+(AAAA\S+)", without_quoted_text)
     return f"{match[1]} {match[2]}" if match else line.strip()
 
 
-def _authorized_keys(user: User, facts: Facts, *, name: str, lines: str) -> list[Resource]:
+def _build_authorized_keys_block(user: User, facts: Facts, *, name: str, lines: str) -> list[Resource]:
     """Return the resources that put `lines` into the block `name` of the file from which sshd reads a user's keys.
 
     Keys outside the block are kept. If sshd reads no such file for the user, the resources only print a note.
@@ -140,16 +140,16 @@ def _authorized_keys(user: User, facts: Facts, *, name: str, lines: str) -> list
 
 
 @once_per_cluster
-def _node_key_lines(cluster: Cluster) -> str:
+def _format_node_key_lines(cluster: Cluster) -> str:
     """Return the lines of authorized_keys for the nodes' key. There are two while the key is being replaced."""
-    revoked = {key_of(line) for line in cluster.keys.replaced.splitlines()}
-    lines = [line for line in cluster.keys.node_public.strip().splitlines() if key_of(line) not in revoked]
+    revoked = {extract_key(line) for line in cluster.keys.replaced.splitlines()}
+    lines = [line for line in cluster.keys.node_public.strip().splitlines() if extract_key(line) not in revoked]
     if cluster.hardening.restrict_node_key:
-        lines = [f"{_restrictions(cluster)} {line}" for line in lines]
+        lines = [f"{_format_restrictions(cluster)} {line}" for line in lines]
     return "\n".join(lines)
 
 
-def _restrictions(cluster: Cluster) -> str:
+def _format_restrictions(cluster: Cluster) -> str:
     """Return the options for authorized_keys that limit a key to the start scripts on the masters."""
     # sshd compares `from` with the client's IP address, so masters that are addressed by name cannot be listed.
     masters = [host.address for host in cluster.with_role(Role.MASTER)]
@@ -157,11 +157,11 @@ def _restrictions(cluster: Cluster) -> str:
     source = f'from="{",".join(masters)}",' if can_list_masters else ""
 
     # sshd hands the command to root's login shell, which may not split words as sh does.
-    forced_command = f"/bin/sh -c {sh(_command_filter(cluster))}".replace('"', r"\"")
+    forced_command = f"/bin/sh -c {sh(_build_command_filter(cluster))}".replace('"', r"\"")
     return f'restrict,{source}command="{forced_command}"'
 
 
-def _command_filter(cluster: Cluster) -> str:
+def _build_command_filter(cluster: Cluster) -> str:
     """Return a script that runs the requested command only if it starts or stops Mesos, or tests the login."""
     daemon = f"{cluster.mesos.prefix}/sbin/mesos-daemon.sh"
     allowed = (
@@ -179,7 +179,7 @@ def _command_filter(cluster: Cluster) -> str:
     )
 
 
-def _private_node_key(cluster: Cluster, host: Host, facts: Facts) -> Resource:
+def _build_private_node_key(cluster: Cluster, host: Host, facts: Facts) -> Resource:
     """Return the file with the nodes' private key for a master, or its removal for any other host."""
     path = client.node_key_path(facts)
     private_key = cluster.keys.node_private
@@ -190,14 +190,14 @@ def _private_node_key(cluster: Cluster, host: Host, facts: Facts) -> Resource:
 
 
 @once_per_cluster
-def _known_hosts(cluster: Cluster) -> str:
-    entries = tuple((_known_names(host), key) for host in cluster.hosts for key in host.host_keys)
+def _render_known_hosts(cluster: Cluster) -> str:
+    entries = tuple((_format_known_names(host), key) for host in cluster.hosts for key in host.host_keys)
     return render(client.KNOWN_HOSTS, entries=entries)
 
 
-def _known_names(host: Host) -> str:
+def _format_known_names(host: Host) -> str:
     """Return the first field of a host's line in known_hosts: its names, with the port if that is not 22."""
-    names = client.names_among_peers(host)
+    names = client.list_peer_names(host)
     if host.sshd_port == client.USUAL_PORT:
         return ",".join(names)
     return ",".join(f"[{name}]:{host.sshd_port}" for name in names)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Packages, Resource
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.mesos.python import runs_bundled
 
 TITLE = "Java"
@@ -19,10 +19,17 @@ FEDORA_WITHOUT_JAVA_21 = 45
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    package = cluster.java.package if cluster.java.package != "auto" else default_package(facts)
+    package = cluster.java.package if cluster.java.package != "auto" else choose_default_package(facts)
     if not is_needed(cluster, host, facts) or package == "none" or not facts.package_manager:
         return []
-    return [Packages(names=(package,), manager=facts.package_manager, proxy=environment(cluster), may_go_early=True)]
+    return [
+        Packages(
+            names=(package,),
+            manager=facts.package_manager,
+            proxy=list_package_manager_variables(cluster),
+            may_go_early=True,
+        )
+    ]
 
 
 def is_needed(cluster: Cluster, host: Host, facts: Facts) -> bool:
@@ -30,7 +37,7 @@ def is_needed(cluster: Cluster, host: Host, facts: Facts) -> bool:
     return host.has(Role.ZOOKEEPER) or (host.has(Role.MARATHON) and not runs_bundled(cluster, host, facts))
 
 
-def default_package(facts: Facts) -> str:
+def choose_default_package(facts: Facts) -> str:
     """Return the name of the headless Java runtime in the host's operating system release."""
     if facts.family != "redhat":
         return "default-jre-headless"

@@ -26,11 +26,13 @@ Any other service is listed only where it runs, so that adding a component does 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not facts.needrestart:
         return []
-    services = {component.service for component in components.of(host) if not component.may_restart_unattended}
+    services = {
+        component.service for component in components.list_components(host) if not component.may_restart_unattended
+    }
     patterns = [f"({'|'.join(_ON_EVERY_HOST)})", *sorted(services.difference(_ON_EVERY_HOST))]
-    return [File(path=PATH, content=_HEAD + "".join(map(_exemption, patterns)))]
+    return [File(path=PATH, content=_HEAD + "".join(map(_format_exemption, patterns)))]
 
 
-def _exemption(pattern: str) -> str:
+def _format_exemption(pattern: str) -> str:
     """Return the line of needrestart's Perl configuration that exempts the services which match a pattern."""
     return rf"$nrconf{{override_rc}}{{qr(^{pattern}\.service$)}} = 0;" + "\n"

@@ -24,7 +24,16 @@ from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
-from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, majority, members
+from mesosctl.tasks.status import (
+    Description,
+    HostStatus,
+    Probe,
+    RoleState,
+    classify_members,
+    describe_followers,
+    majority,
+    select_role_statuses,
+)
 from mesosctl.tasks.zookeeper import service
 from mesosctl.tasks.zookeeper.package import HOME
 from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
@@ -91,7 +100,7 @@ class Ensemble:
         """Return the ensemble's line in the summary of `status`: its leader, followers, and how many may still fail."""
         details = []
         if self.leaders:
-            followers = following(len(self.followers), self.members - len(self.leaders), "follower")
+            followers = describe_followers(len(self.followers), self.members - len(self.leaders), "follower")
             details = [f"leader {', '.join(self.leaders)}, {followers}"]
         elif self.verdict is not EnsembleVerdict.UNKNOWN:
             details = ["no leader"]
@@ -102,17 +111,17 @@ class Ensemble:
         return Description(self.verdict, details, LEVELS.get(self.verdict, "warning"), self.missing)
 
 
-def ask(cluster: Cluster, host: Host) -> str:
+def build_status_script(cluster: Cluster, host: Host) -> str:
     """Return the shell script that reports the local server's reply to `srvr`, and whether it refuses sessions."""
-    refuses = service.refuses_sessions(cluster, "_srvr", tls_unless=f"{STATE_DIR}/dirty/zookeeper")
+    refuses = service.build_session_refusal_test(cluster, "_srvr", tls_unless=f"{STATE_DIR}/dirty/zookeeper")
     return f"""\
-_srvr=$({service.srvr(cluster)} | tr -d '\\r')
+_srvr=$({service.build_srvr_command(cluster)} | tr -d '\\r')
 printf '%s\\n' "$_srvr" | sed "s/^/$n srvr /"
 if {refuses}; then tell refuses_sessions yes; fi
 """
 
 
-def read(answer: PrintedValues) -> ZooKeeperMember:
+def parse_status(answer: PrintedValues) -> ZooKeeperMember:
     """Parse the output of `build_status_script`."""
     lines = (line.partition(":") for line in answer.all("srvr"))
     fields = {key.strip(): value.strip() for key, _, value in lines}
@@ -132,23 +141,23 @@ def read(answer: PrintedValues) -> ZooKeeperMember:
     )
 
 
-def _problems(member: ZooKeeperMember) -> Iterator[Problem]:
+def _find_problems(member: ZooKeeperMember) -> Iterator[Problem]:
     if member.refuses_sessions:
         message = f"ZooKeeper reports the mode {member.mode}, but opens no session for a client"
         fix = "mesosctl logs zookeeper shows why; after a change of members, restart the leader's zookeeper.service"
         yield Problem(NO_SESSION, (), message, fix, title="ZooKeeper opens no sessions")
 
 
-def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
+def judge_ensemble(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
     """Combine the servers' states into the ensemble's health.
 
     Returns None if the cluster has no ZooKeeper, or if `hosts` lacks one of its servers.
     """
-    statuses = asked(cluster, Role.ZOOKEEPER, hosts)
+    statuses = select_role_statuses(cluster, Role.ZOOKEEPER, hosts)
     if not statuses:
         return None
 
-    election = members(Role.ZOOKEEPER, statuses)
+    election = classify_members(Role.ZOOKEEPER, statuses)
     serving, needed = len(election.leaders) + len(election.followers), majority(len(statuses))
 
     if len(election.leaders) > 1:
@@ -159,7 +168,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
         unreachable = sum(status.failure is not None for status in statuses.values())
         # The unreachable servers might have a quorum. But a running server would have joined it, if it could reach
         # them.
-        is_election_failing = any(_runs(statuses[name]) for name in election.missing) and not serving
+        is_election_failing = any(_is_service_active(statuses[name]) for name in election.missing) and not serving
         may_have_quorum = unreachable > 0 and serving + unreachable >= needed and not is_election_failing
         verdict = EnsembleVerdict.UNKNOWN if may_have_quorum else EnsembleVerdict.NO_QUORUM
 
@@ -172,25 +181,25 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
     )
 
 
-def _runs(status: HostStatus) -> bool:
+def _is_service_active(status: HostStatus) -> bool:
     return any(unit.name == "zookeeper" and unit.state == "active" for unit in status.services)
 
 
-def _folders(cluster: Cluster) -> Folders:
+def _get_declared_folders(cluster: Cluster) -> Folders:
     zookeeper = cluster.zookeeper
     data = dict.fromkeys((zookeeper.data_dir, zookeeper.data_log_dir or zookeeper.data_dir))
     return Folders(data=tuple(data), logs=(zookeeper.log_dir,))
 
 
-def _folders_in_use(facts: Facts) -> Folders:
+def _get_folders_in_use(facts: Facts) -> Folders:
     """Return the data directories in the host's current zoo.cfg, if mesosctl wrote that file."""
     server = facts.zookeeper
     return Folders(data=tuple(filter(None, (server.data_dir, server.log_dir)))) if server.ours else Folders()
 
 
-def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return what `reset` must also remove: an unpacked release, and `myid` in the declared and current folders."""
-    folders = dict.fromkeys((*_folders(cluster).all, *_folders_in_use(facts).all))
+    folders = dict.fromkeys((*_get_declared_folders(cluster).all, *_get_folders_in_use(facts).all))
     return [Archive(source=Path(), sha256="", path=HOME), *(FileReverted(path=f"{path}/myid") for path in folders)]
 
 
@@ -201,15 +210,21 @@ COMPONENT = Component(
     stage="zookeeper",
     group="zookeeper",
     removed_by=("zookeeper",),
-    folders=lambda cluster, host: _folders(cluster),
+    folders=lambda cluster, host: _get_declared_folders(cluster),
     entries=Entries(data=DATA_ENTRIES, logs=LOG_ENTRIES),
-    folders_in_use=_folders_in_use,
+    folders_in_use=_get_folders_in_use,
     memory_mb=lambda cluster: cluster.zookeeper.heap + cluster.zookeeper.heap // 4,
     log=service.log_file,
     address=lambda cluster, host: endpoint(host.address, cluster.zookeeper.client_port),
     open_to_all=lambda cluster, host: "" if cluster.zookeeper.credentials else "change any app, and which master leads",
-    leftovers=_leftovers,
+    leftovers=_list_leftovers,
     probe=Probe(
-        title="ZooKeeper", key="member", summary_key="ensemble", ask=ask, read=read, judge=judge, problems=_problems
+        title="ZooKeeper",
+        key="member",
+        summary_key="ensemble",
+        ask=build_status_script,
+        read=parse_status,
+        judge=judge_ensemble,
+        problems=_find_problems,
     ),
 )

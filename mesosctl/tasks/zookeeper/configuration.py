@@ -9,7 +9,7 @@ so that ZooKeeper does not rewrite zoo.cfg. For the format and the defaults, see
 ZooKeeper Administrator's Guide 3.8.
 
 A setting of zoo.cfg that has its own key in the inventory is a line of `templates/etc/zookeeper/conf/zoo.cfg.j2`, and
-gets its value in `_render_zoo_cfg`. The others come from `DEFAULTS` or from `zookeeper.settings`.
+gets its value in `_render_zoo_cfg`. The others come from `DEFAULTS` or from `zookeeper.parse_zoo_cfg`.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.resources.types import Account, Directory, File, FileReverted, Resource, ServiceRemoved
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.zookeeper import place, scripts, snapshots, tls
-from mesosctl.tasks.zookeeper.package import class_path
+from mesosctl.tasks.zookeeper.package import build_class_path
 from mesosctl.templates import render
 
 TITLE = "ZooKeeper"
@@ -45,7 +45,7 @@ DEFAULTS = {
     # listening yet by then. If the quorum needs that follower, the next election starts only after 20 seconds.
     "leaderConnectDelayDuringRetryMs": "500",
 }
-"""Settings of zoo.cfg that `zookeeper.settings` can override. Any change restarts the servers of existing clusters."""
+"""Settings of zoo.cfg that `zookeeper.parse_zoo_cfg` can override. Any change restarts the servers of existing clusters."""
 
 
 class ProcessSettings(NamedTuple):
@@ -65,31 +65,31 @@ class ProcessSettings(NamedTuple):
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return everything that configures a host's server, or what removes it if the host no longer has the role."""
     if not host.has(Role.ZOOKEEPER):
-        return [*_retired_server(facts), *tls.removed(facts)]
+        return [*_build_server_removal(facts), *tls.remove_files(facts)]
 
     zookeeper = cluster.zookeeper
     # A server that has to move keeps its present place until its turn to restart. None if it stays where it is.
-    place_before_move = place.present(cluster, facts)
-    unused_tls_files = tls.removed(facts) if tls.phase_of(cluster) is TlsPhase.OFF else []
+    place_before_move = place.find_place_before_move(cluster, facts)
+    unused_tls_files = tls.remove_files(facts) if tls.get_phase(cluster) is TlsPhase.OFF else []
 
     return [
         Account(name=zookeeper.user, home=zookeeper.data_dir),
-        *_directories(cluster, facts, will_move=place_before_move is not None),
+        *_build_directories(cluster, facts, will_move=place_before_move is not None),
         *snapshots.resources(facts),
-        *tls.files(cluster, host),
-        *_zoo_cfg_files(cluster, facts, place_before_move),
+        *tls.build_files(cluster, host),
+        *_build_zoo_cfg_files(cluster, facts, place_before_move),
         *unused_tls_files,
-        *_java_files(cluster, facts),
-        _myid(host, place_before_move or place.declared(cluster)),
-        *_service_files(cluster, facts),
+        *_build_java_files(cluster, facts),
+        _build_myid_file(host, place_before_move or place.get_declared_place(cluster)),
+        *_build_service_files(cluster, facts),
         *scripts.build_files(cluster, host, facts, zoo_cfg=ZOO_CFG, launcher=LAUNCHER),
     ]
 
 
-def _zoo_cfg_files(cluster: Cluster, facts: Facts, place_before_move: Mapping[str, str] | None) -> list[Resource]:
+def _build_zoo_cfg_files(cluster: Cluster, facts: Facts, place_before_move: Mapping[str, str] | None) -> list[Resource]:
     """Return zoo.cfg. If the server has to move, it keeps the current place, and zoo.cfg.next has the new one."""
-    declared = _zoo_cfg(cluster, place.declared(cluster))
-    current = _zoo_cfg(cluster, place_before_move) if place_before_move else declared
+    declared = _render_zoo_cfg(cluster, place.get_declared_place(cluster))
+    current = _render_zoo_cfg(cluster, place_before_move) if place_before_move else declared
     files: list[Resource] = [File(path=ZOO_CFG, content=current, notify=(SERVICE,), reread_by=("mesos-metrics",))]
 
     if place_before_move:
@@ -99,7 +99,7 @@ def _zoo_cfg_files(cluster: Cluster, facts: Facts, place_before_move: Mapping[st
     return files
 
 
-def _zoo_cfg(cluster: Cluster, server_place: Mapping[str, str]) -> str:
+def _render_zoo_cfg(cluster: Cluster, server_place: Mapping[str, str]) -> str:
     """Return the text of zoo.cfg for a server with the directories, port and address in `server_place`."""
     zookeeper = cluster.zookeeper
     members = sorted(cluster.with_role(Role.ZOOKEEPER), key=lambda host: host.zookeeper_id or 0)
@@ -116,18 +116,18 @@ def _zoo_cfg(cluster: Cluster, server_place: Mapping[str, str]) -> str:
         admin_port=zookeeper.admin_port or 0,
         commands=tuple(dict.fromkeys(["srvr", *zookeeper.commands])),  # mesosctl itself needs srvr
         autopurge=zookeeper.autopurge,
-        further_settings=tuple(_further_settings(cluster, server_place).items()),
-        servers=tuple((host.zookeeper_id or 0, bracketed(host.address)) for host in members),
+        further_settings=tuple(_merge_further_settings(cluster, server_place).items()),
+        servers=tuple((host.zookeeper_id or 0, bracket_ipv6(host.address)) for host in members),
         peer_port=zookeeper.peer_port,
         election_port=zookeeper.election_port,
     )
 
 
-def _further_settings(cluster: Cluster, server_place: Mapping[str, str]) -> dict[str, str]:
+def _merge_further_settings(cluster: Cluster, server_place: Mapping[str, str]) -> dict[str, str]:
     """Return the settings of zoo.cfg that have no key of their own in the inventory."""
-    settings = {**DEFAULTS, **cluster.zookeeper.settings, **tls.settings(cluster)}
+    settings = {**DEFAULTS, **cluster.zookeeper.settings, **tls.build_settings(cluster)}
 
-    # The operator sets clientPortAddress in `zookeeper.settings`. Like the port, it may change only when the server
+    # The operator sets clientPortAddress in `zookeeper.parse_zoo_cfg`. Like the port, it may change only when the server
     # moves, so it is taken from the place.
     if "clientPortAddress" in server_place:
         settings["clientPortAddress"] = server_place["clientPortAddress"]
@@ -136,12 +136,12 @@ def _further_settings(cluster: Cluster, server_place: Mapping[str, str]) -> dict
     return settings
 
 
-def _myid(host: Host, server_place: Mapping[str, str]) -> File:
+def _build_myid_file(host: Host, server_place: Mapping[str, str]) -> File:
     content = render("/var/lib/zookeeper/myid", zookeeper_id=host.zookeeper_id or 0)
     return File(path=f"{server_place['dataDir']}/myid", content=content, notify=(SERVICE,))
 
 
-def _directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Directory]:
+def _build_directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Directory]:
     """Return the server's data and log directories, each with its owner and the entries that ZooKeeper writes there."""
     zookeeper = cluster.zookeeper
     data_paths = (zookeeper.data_dir, zookeeper.data_log_dir)
@@ -150,10 +150,10 @@ def _directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Dir
     # If the user changes, the running server must keep its access. The move changes the owner while it is stopped.
     running_user = zookeeper.user
     if will_move:
-        running_user = place.owner(facts) or zookeeper.user
+        running_user = place.get_data_owner(facts) or zookeeper.user
 
     directories = []
-    for path, key in _keys_by_directory(cluster).items():
+    for path, key in _map_directories_to_keys(cluster).items():
         owner = running_user if path in paths_in_use else zookeeper.user
         entries: tuple[str, ...] = ()
         if path in data_paths:
@@ -167,7 +167,7 @@ def _directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Dir
     return directories
 
 
-def _keys_by_directory(cluster: Cluster) -> dict[str, str]:
+def _map_directories_to_keys(cluster: Cluster) -> dict[str, str]:
     """Return each of the server's directories with the first inventory key that declares it."""
     zookeeper = cluster.zookeeper
     keys = {zookeeper.data_dir: "zookeeper.data_dir"}
@@ -177,42 +177,42 @@ def _keys_by_directory(cluster: Cluster) -> dict[str, str]:
     return keys
 
 
-def _java_files(cluster: Cluster, facts: Facts) -> list[File]:
+def _build_java_files(cluster: Cluster, facts: Facts) -> list[File]:
     """Return the JVM's options, and log rotation settings for both logging libraries that ZooKeeper releases use."""
-    process = _process_settings(cluster, facts)
-    return [_templated(path, process) for path in JAVA_FILES]
+    process = _build_process_settings(cluster, facts)
+    return [_render_file(path, process) for path in JAVA_FILES]
 
 
-def _service_files(cluster: Cluster, facts: Facts) -> list[File]:
+def _build_service_files(cluster: Cluster, facts: Facts) -> list[File]:
     """Return the launcher, which runs the server in the foreground, and the unit or script that runs the launcher."""
-    process = _process_settings(cluster, facts)
-    launcher = _templated(LAUNCHER, process, mode="0755")
+    process = _build_process_settings(cluster, facts)
+    launcher = _render_file(LAUNCHER, process, mode="0755")
 
     if facts.init == "systemd":
-        return [launcher, _templated(UNIT, process)]
-    return [launcher, _templated(INIT_SCRIPT, process, mode="0755")]
+        return [launcher, _render_file(UNIT, process)]
+    return [launcher, _render_file(INIT_SCRIPT, process, mode="0755")]
 
 
-def _process_settings(cluster: Cluster, facts: Facts) -> ProcessSettings:
+def _build_process_settings(cluster: Cluster, facts: Facts) -> ProcessSettings:
     zookeeper = cluster.zookeeper
     return ProcessSettings(
         cluster=cluster.name,
         user=zookeeper.user,
         heap=zookeeper.heap,
         log_dir=zookeeper.log_dir,
-        class_path=class_path(cluster, facts),
+        class_path=build_class_path(cluster, facts),
         launcher=LAUNCHER,
         nofile=cluster.limits.nofile,
-        directories=tuple(_keys_by_directory(cluster)),
+        directories=tuple(_map_directories_to_keys(cluster)),
     )
 
 
-def _templated(path: str, process: ProcessSettings, mode: str = "0644") -> File:
+def _render_file(path: str, process: ProcessSettings, mode: str = "0644") -> File:
     """Return the file at `path`, rendered from its template. A change of it restarts the server."""
     return File(path=path, content=render(path, process), mode=mode, notify=(SERVICE,))
 
 
-def _retired_server(facts: Facts) -> list[Resource]:
+def _build_server_removal(facts: Facts) -> list[Resource]:
     """Return the resources that remove mesosctl's server from a host that is no longer a member. Its data is kept."""
     if not facts.zookeeper.ours:
         return []

@@ -18,7 +18,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role, learned
 from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.tasks import identity
-from mesosctl.tasks.zookeeper.members import ensembles
+from mesosctl.tasks.zookeeper.members import find_configured_ensembles
 
 HIGHEST = 255
 """The highest id that a ZooKeeper server can have."""
@@ -42,7 +42,9 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     retired = {number for record in records for number in record.retired}
 
     configured = [
-        (number, peer.address.strip("[]")) for peers in ensembles(cluster, facts) for number, peer in peers.items()
+        (number, peer.address.strip("[]"))
+        for peers in find_configured_ensembles(cluster, facts)
+        for number, peer in peers.items()
     ]
     recorded = [claim for record in records for claim in record.servers if claim[0] not in retired]
     used = retired | {number for number, _ in (*configured, *recorded)}
@@ -73,7 +75,7 @@ def _read_own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Cla
         if host.name not in facts:
             continue
         zookeeper = facts[host.name].zookeeper
-        myid = zookeeper.directory(zookeeper.data_dir or cluster.zookeeper.data_dir).myid
+        myid = zookeeper.get_directory(zookeeper.data_dir or cluster.zookeeper.data_dir).myid
         holders = {address for number, address in claims if str(number) == myid}
         if myid and (not holders or holders & _list_aliases(cluster, host, facts[host.name])):
             yield int(myid), host.address

@@ -17,7 +17,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import DataDirectory, Peer
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 
 
 @frozen()
@@ -35,7 +35,7 @@ class MemberChange:
         return f"{'+' if self.joins else '-'}{self.host}"
 
 
-def changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberChange, ...]:
+def plan_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberChange, ...]:
     """Return the steps that lead from the current members to the declared ones, in order.
 
     Unreachable servers leave first, and all in one step, because they cannot be configured for steps in between. Then
@@ -45,18 +45,18 @@ def changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberChange,
     can then start together.
     """
     goal = {host.zookeeper_id or 0: host.name for host in cluster.with_role(Role.ZOOKEEPER)}
-    current_ensembles = _present(cluster, facts)
+    current_ensembles = _find_current_ensembles(cluster, facts)
     if not goal or not current_ensembles:
         return ()
 
     # After an interrupted change, servers may be in different ensembles. Start from the older one, which differs more
     # from the declared ensemble.
     peers = max(current_ensembles, key=lambda ensemble: (len(ensemble.keys() ^ goal.keys()), sorted(ensemble)))
-    names = {bracketed(alias): host.name for host in cluster.hosts for alias in (host.entry, host.address)}
+    names = {bracket_ipv6(alias): host.name for host in cluster.hosts for alias in (host.entry, host.address)}
     servers = {number: goal.get(number) or names.get(address, address) for number, address in peers.items()}
 
     steps = []
-    for step_ids in _turns(servers, goal, reached=facts.keys()):
+    for step_ids in _order_steps(servers, goal, reached=facts.keys()):
         before = with_members(cluster, servers)
         joins = step_ids[0] in goal
         if joins:
@@ -68,7 +68,7 @@ def changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberChange,
     return tuple(steps)
 
 
-def _turns(servers: Mapping[int, str], goal: Mapping[int, str], reached: Collection[str]) -> list[list[int]]:
+def _order_steps(servers: Mapping[int, str], goal: Mapping[int, str], reached: Collection[str]) -> list[list[int]]:
     """Return the ids that join or leave in each step.
 
     `servers` and `goal` are the current and the declared ensemble, as host names by id. `reached` has the names of the
@@ -82,23 +82,23 @@ def _turns(servers: Mapping[int, str], goal: Mapping[int, str], reached: Collect
     return steps
 
 
-def _present(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, str]]:
+def _find_current_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, str]]:
     """Return the ensemble of each server as addresses by id, or nothing if no server has data.
 
     After an interrupted change, the result also has the ensemble from before that change.
     """
-    if not any(server_data(cluster, host_facts).commits for host_facts in facts.values()):
+    if not any(get_server_data(cluster, host_facts).commits for host_facts in facts.values()):
         return []
 
     present: list[dict[int, str]] = []
     for name, host_facts in facts.items():
         host, peers = cluster.host(name), host_facts.zookeeper.peers
         if host_facts.zookeeper.config == "read" and host_facts.zookeeper.mode == "standalone" and host.zookeeper_id:
-            present.append({host.zookeeper_id: bracketed(host.address)})
+            present.append({host.zookeeper_id: bracket_ipv6(host.address)})
         elif peers and (host_facts.zookeeper.serves or host.has(Role.ZOOKEEPER)):
             present.append({number: peer.address for number, peer in peers.items()})
 
-    for numbers in unread(cluster, facts):
+    for numbers in find_previous_ensembles(cluster, facts):
         if larger := next((ensemble for ensemble in present if numbers <= ensemble.keys()), None):
             present.append({number: larger[number] for number in numbers})
     return present
@@ -133,7 +133,7 @@ def majorities_meet(old: set[int], new: set[int]) -> bool:
     return fewest_old > 0 and fewest_new > 0 and fewest_old + fewest_new > common
 
 
-def unread(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[set[int]]:
+def find_previous_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[set[int]]:
     """Yield the ids of the ensemble that a server still runs with, for each server that awaits a restart.
 
     Such a server has not read its new zoo.cfg yet. Its previous ensemble is taken to be the servers in that file,
@@ -143,7 +143,7 @@ def unread(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[set[int]]:
     without_data = [host for host in cluster.hosts if host.name in facts and _is_empty(cluster, facts[host.name])]
     ids = {host.zookeeper_id for host in without_data}
     # Compare addresses too: in a change of several steps, hosts that join later have no role and no id yet.
-    addresses = {bracketed(host.address) for host in without_data}
+    addresses = {bracket_ipv6(host.address) for host in without_data}
 
     for host_facts in members.values():
         if host_facts and host_facts.zookeeper.pending:
@@ -154,11 +154,11 @@ def unread(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[set[int]]:
 
 def _is_empty(cluster: Cluster, facts: Facts) -> bool:
     """Whether the host's server is known to have no data that clients wrote."""
-    data = server_data(cluster, facts)
+    data = get_server_data(cluster, facts)
     return not data.commits and not data.unread
 
 
-def ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, Peer]]:
+def find_configured_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, Peer]]:
     """Return the different ensembles in the hosts' zoo.cfg files. An interrupted change leaves two.
 
     Hosts that are no longer members count only if no member has a configuration.
@@ -175,24 +175,24 @@ def ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, Pe
     return configured
 
 
-def server_data(cluster: Cluster, facts: Facts) -> DataDirectory:
+def get_server_data(cluster: Cluster, facts: Facts) -> DataDirectory:
     """Return the facts about the directory with a server's data: the log directory if it has commits, else `dataDir`.
 
     On a host without a server, these are the directories that the inventory declares.
     """
     server = facts.zookeeper
-    data = server.directory(server.data_dir or cluster.zookeeper.data_dir)
-    log = server.directory(server.log_dir or cluster.zookeeper.data_log_dir or cluster.zookeeper.data_dir)
+    data = server.get_directory(server.data_dir or cluster.zookeeper.data_dir)
+    log = server.get_directory(server.log_dir or cluster.zookeeper.data_log_dir or cluster.zookeeper.data_dir)
     return log if log.commits else data
 
 
 def is_set_up(cluster: Cluster, facts: Facts) -> bool:
     """Whether the server has been started before and has its data."""
-    data = server_data(cluster, facts)
+    data = get_server_data(cluster, facts)
     return data.snapshots or data.logs
 
 
-def emptied(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]]:
+def find_emptied_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]]:
     """Return the hosts whose ZooKeeper has run before but has no data now, grouped by data directory.
 
     A directory without commits, such as one with only `myid`, may belong to a server whose first start failed. It
@@ -206,7 +206,7 @@ def emptied(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]
         if not host_facts or not host_facts.zookeeper.started:
             continue
 
-        data = server_data(cluster, host_facts)
+        data = get_server_data(cluster, host_facts)
         has_no_commits = not data.commits and not data.unread and not host_facts.zookeeper.serves
         if not data.holds_data or (was_used and has_no_commits):
             directory = host_facts.zookeeper.data_dir or cluster.zookeeper.data_dir

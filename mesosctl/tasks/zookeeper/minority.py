@@ -19,7 +19,7 @@ from mesosctl.problems import Problem
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list
 from mesosctl.tasks.status import majority
-from mesosctl.tasks.zookeeper.members import emptied, is_set_up, server_data
+from mesosctl.tasks.zookeeper.members import find_emptied_servers, get_server_data, is_set_up
 
 
 @frozen(kw_only=True)
@@ -37,7 +37,7 @@ class Minority:
         """The empty servers that must start to give the survivors a quorum."""
         return self.empty[: self.quorum - len(self.survivors)]
 
-    def problem(self, cluster: Cluster) -> Problem:
+    def to_problem(self, cluster: Cluster) -> Problem:
         """Return the problem that describes this state to the operator, with advice on how to recover."""
         what = (
             f"{host_list(self.empty, 60)} {'has' if len(self.empty) == 1 else 'have'} lost ZooKeeper's data. They are "
@@ -45,10 +45,10 @@ class Minority:
             "elect a leader that erases them"
         )
         return Problem(
-            "zookeeper-data", self.empty, what, self._way_out(cluster), title="ZooKeeper has lost its quorum"
+            "zookeeper-data", self.empty, what, self._explain_recovery(cluster), title="ZooKeeper has lost its quorum"
         )
 
-    def _way_out(self, cluster: Cluster) -> str:
+    def _explain_recovery(self, cluster: Cluster) -> str:
         masters = {host.name for host in cluster.with_role(Role.MASTER)}
         has_lost_log = masters and len(masters - set(self.empty)) < cluster.mesos.quorum
         if has_lost_log and not cluster.can(Capability.REGISTRY_IN_ZOOKEEPER):
@@ -62,7 +62,7 @@ class Minority:
         return f"if a disk is not mounted, mount it. Otherwise {copy}"
 
 
-def find(cluster: Cluster, facts: Mapping[str, Facts]) -> Minority | None:
+def find_minority(cluster: Cluster, facts: Mapping[str, Facts]) -> Minority | None:
     """Return the state of an ensemble whose survivors need empty servers for a quorum, or None in any other case.
 
     The result is also None if any server is serving, if none has data, or if even the empty servers would not complete
@@ -70,13 +70,13 @@ def find(cluster: Cluster, facts: Mapping[str, Facts]) -> Minority | None:
     """
     servers = cluster.with_role(Role.ZOOKEEPER)
     reached = [host for host in servers if host.name in facts]
-    survivors = [host.name for host in reached if server_data(cluster, facts[host.name]).commits]
+    survivors = [host.name for host in reached if get_server_data(cluster, facts[host.name]).commits]
     if not survivors or any(facts[host.name].zookeeper.serves for host in reached):
         return None
 
     # A server that the survivors do not know is about to join, and has lost nothing.
     known_ids = {number for name in survivors for number in facts[name].zookeeper.peers}
-    wiped = {name for names in emptied(cluster, facts).values() for name in names}
+    wiped = {name for names in find_emptied_servers(cluster, facts).values() for name in names}
     empty: list[str] = []
     for host in reached:
         if host.zookeeper_id not in known_ids:

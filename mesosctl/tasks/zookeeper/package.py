@@ -15,7 +15,7 @@ from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.model.distribution import Tarball
 from mesosctl.resources.types import Archive, Command, Packages, Resource
-from mesosctl.tasks.common.proxy_url import environment
+from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.tasks.zookeeper import tls
 
 TITLE = "ZooKeeper software"
@@ -35,11 +35,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.ZOOKEEPER):
         return []
 
-    if tarball := release(cluster, facts):
-        source = archive_file(cluster, tarball)
+    if tarball := choose_tarball(cluster, facts):
+        source = locate_tarball(cluster, tarball)
         return [Archive(source=source, sha256=tarball.sha256, path=HOME, notify=("zookeeper",)), _link_release_hook()]
 
-    proxy = environment(cluster)
+    proxy = list_package_manager_variables(cluster)
     return [Packages(names=(PACKAGE,), manager="apt", proxy=proxy, notify=("zookeeper",), may_go_early=True)]
 
 
@@ -57,22 +57,22 @@ def _link_release_hook() -> Command:
     )
 
 
-def release(cluster: Cluster, facts: Facts) -> Tarball | None:
+def choose_tarball(cluster: Cluster, facts: Facts) -> Tarball | None:
     """Return the tarball to install on a host, or None if the host gets the OS package."""
     if cluster.zookeeper.tarball:
         return cluster.zookeeper.tarball
 
     has_os_package = facts.package_manager == "apt"
-    return None if has_os_package else pinned(cluster)
+    return None if has_os_package else get_pinned_tarball(cluster)
 
 
-def pinned(cluster: Cluster) -> Tarball:
+def get_pinned_tarball(cluster: Cluster) -> Tarball:
     """Return the default release for systems that have no package."""
     path = f"zookeeper-{PINNED_VERSION}/apache-zookeeper-{PINNED_VERSION}-bin.tar.gz"
     return Tarball(f"{cluster.zookeeper.mirror}/{path}", PINNED_SHA256)
 
 
-def archive_file(cluster: Cluster, tarball: Tarball) -> Path:
+def locate_tarball(cluster: Cluster, tarball: Tarball) -> Path:
     """Return the path of a tarball on the machine that runs mesosctl.
 
     A tarball with an http(s) URL is downloaded before a run begins, to a file that is named after its checksum.
@@ -82,9 +82,9 @@ def archive_file(cluster: Cluster, tarball: Tarball) -> Path:
     return Path(tarball.location)
 
 
-def class_path(cluster: Cluster, facts: Facts) -> str:
+def build_class_path(cluster: Cluster, facts: Facts) -> str:
     """Return the server's class path: the configuration (for logging), then the jars."""
-    return ":".join([CONF, *list_jars(cluster, facts, with_tls=tls.phase_of(cluster) is not TlsPhase.OFF)])
+    return ":".join([CONF, *list_jars(cluster, facts, with_tls=tls.get_phase(cluster) is not TlsPhase.OFF)])
 
 
 def list_jars(cluster: Cluster, facts: Facts, *, with_tls: bool) -> list[str]:
@@ -94,7 +94,7 @@ def list_jars(cluster: Cluster, facts: Facts, *, with_tls: bool) -> list[str]:
     has log4j, and later releases have logback. The others are the parts of Netty that TLS needs, and for ZooKeeper 3.4
     the logging API.
     """
-    if release(cluster, facts):
+    if choose_tarball(cluster, facts):
         return [f"{HOME}/lib/*", f"{HOME}/*"]
 
     jars = ["zookeeper", "slf4j-api", "slf4j-log4j12", "log4j-1.2", "logback-classic", "logback-core"]

@@ -23,7 +23,7 @@ LOG_ENTRIES = ("zookeeper.log", "zookeeper.log.*", "zookeeper_audit.log*", "zook
 """Patterns for the server's files in its directory for log messages."""
 
 
-def declared(cluster: Cluster) -> dict[str, str]:
+def get_declared_place(cluster: Cluster) -> dict[str, str]:
     """Return the place that the inventory declares for all servers."""
     zookeeper = cluster.zookeeper
     place = {"dataDir": zookeeper.data_dir, "clientPort": str(zookeeper.client_port)}
@@ -34,7 +34,7 @@ def declared(cluster: Cluster) -> dict[str, str]:
     return place
 
 
-def present(cluster: Cluster, facts: Facts) -> dict[str, str] | None:
+def find_place_before_move(cluster: Cluster, facts: Facts) -> dict[str, str] | None:
     """Return the current place of a host's server if it has to move or change its owner, and otherwise None.
 
     A server without data never has to move.
@@ -48,7 +48,7 @@ def present(cluster: Cluster, facts: Facts) -> dict[str, str] | None:
         place["dataLogDir"] = server.log_dir
     place |= {key: server.settings[key] for key in ("clientPort", "clientPortAddress") if key in server.settings}
 
-    is_in_place = _with_log_dir(place) == _with_log_dir(declared(cluster))
+    is_in_place = _with_log_dir(place) == _with_log_dir(get_declared_place(cluster))
     return None if is_in_place and _keeps_owner(cluster, facts) else place
 
 
@@ -58,28 +58,28 @@ def _with_log_dir(place: dict[str, str]) -> dict[str, str]:
 
 
 def _keeps_owner(cluster: Cluster, facts: Facts) -> bool:
-    return owner(facts) in ("", cluster.zookeeper.user)
+    return get_data_owner(facts) in ("", cluster.zookeeper.user)
 
 
 def has_data(server: ZooKeeperFacts) -> bool:
     """Whether the host's current server has run, and so has snapshots or a transaction log."""
-    data, log = server.directory(server.data_dir), server.directory(server.log_dir)
+    data, log = server.get_directory(server.data_dir), server.get_directory(server.log_dir)
     return data.snapshots or log.logs
 
 
-def owner(facts: Facts) -> str:
+def get_data_owner(facts: Facts) -> str:
     """Return the user who owns the current server's data, or "" if it has no data."""
     server = facts.zookeeper
-    return server.directory(server.data_dir).owner.partition(":")[0] if has_data(server) else ""
+    return server.get_directory(server.data_dir).owner.partition(":")[0] if has_data(server) else ""
 
 
-def move(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
+def build_move_command(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
     """Return the command that moves a host's server while it is stopped, or that finishes an interrupted move.
 
     Returns None if there is nothing to do.
     """
     server, zookeeper = facts.zookeeper, cluster.zookeeper
-    current = present(cluster, facts)
+    current = find_place_before_move(cluster, facts)
     if current is None and not server.moved:
         return None
 
@@ -92,24 +92,27 @@ def move(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
         "logs": zookeeper.log_dir,
         "data_entries": " ".join(DATA_ENTRIES),
         "log_entries": " ".join(LOG_ENTRIES),
-        "former_user": owner(facts),
+        "former_user": get_data_owner(facts),
         "user": zookeeper.user,
         "id": str(host.zookeeper_id),
         "manager": facts.init,
     }
-    script = "".join(f"{name}={sh(value)}\n" for name, value in variables.items()) + _script()
+    script = "".join(f"{name}={sh(value)}\n" for name, value in variables.items()) + _load_move_script()
 
     return Command(
-        name=_title(cluster, facts, current), check=f"{script}zk_moved", apply=f"{script}zk_move", notify=("zookeeper",)
+        name=_describe_move(cluster, facts, current),
+        check=f"{script}zk_moved",
+        apply=f"{script}zk_move",
+        notify=("zookeeper",),
     )
 
 
-def _title(cluster: Cluster, facts: Facts, current: dict[str, str] | None) -> str:
+def _describe_move(cluster: Cluster, facts: Facts, current: dict[str, str] | None) -> str:
     """Return the title under which `plan` shows the move. `current` is None if only an interrupted move is finished."""
     if current is None:
         return "end of an interrupted move of ZooKeeper's data"
 
-    old, new = _with_log_dir(current), _with_log_dir(declared(cluster))
+    old, new = _with_log_dir(current), _with_log_dir(get_declared_place(cluster))
     log_moves_with_data = old["dataLogDir"] == old["dataDir"] and new["dataLogDir"] == new["dataDir"]
     if log_moves_with_data:
         del old["dataLogDir"], new["dataLogDir"]
@@ -121,12 +124,12 @@ def _title(cluster: Cluster, facts: Facts, current: dict[str, str] | None) -> st
         if old.get(key) != new.get(key)
     ]
     if not _keeps_owner(cluster, facts):
-        changes.append(f"files from the user {owner(facts)} to {cluster.zookeeper.user}")
+        changes.append(f"files from the user {get_data_owner(facts)} to {cluster.zookeeper.user}")
     return f"move of ZooKeeper's {', '.join(changes)}"
 
 
 @functools.cache
-def _script() -> str:
+def _load_move_script() -> str:
     """Return `move.sh` without its comment lines."""
     text = importlib.resources.files(__package__).joinpath("move.sh").read_text()
     return "".join(line for line in text.splitlines(keepends=True) if not line.lstrip().startswith("#"))

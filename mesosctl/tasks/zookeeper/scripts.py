@@ -11,7 +11,7 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import File, FileReverted
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.zookeeper import package, service, tls
 from mesosctl.templates import render
 
@@ -39,7 +39,7 @@ def build_files(cluster: Cluster, host: Host, facts: Facts, *, zoo_cfg: str, lau
         CLIENT_SCRIPT,
         zoo_cfg=zoo_cfg,
         truststore=tls.TRUSTSTORE,
-        address=bracketed(host.address),
+        address=bracket_ipv6(host.address),
         class_path=class_path,
     )
     release_hook = render(

@@ -39,14 +39,14 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     service = Service(
         name="zookeeper",
         manager=facts.init,
-        ready=_ready(cluster, host),
+        ready=_build_ready_test(cluster, host),
         ready_timeout=READY_TIMEOUT,
         log=log_file(cluster),
         port=cluster.zookeeper.client_port,
-        member=f"{srvr(cluster)} | sed -n -e 's/^Mode: //p' -e 's/.*not in the whitelist.*/unknown/p'",
+        member=f"{build_srvr_command(cluster)} | sed -n -e 's/^Mode: //p' -e 's/.*not in the whitelist.*/unknown/p'",
     )
 
-    move = place.move(cluster, host, facts)
+    move = place.build_move_command(cluster, host, facts)
     return [move, service] if move else [service]
 
 
@@ -54,19 +54,19 @@ def log_file(cluster: Cluster) -> str:
     return f"{cluster.zookeeper.log_dir}/zookeeper.log"
 
 
-def srvr(cluster: Cluster) -> str:
+def build_srvr_command(cluster: Cluster) -> str:
     """Return a shell command that prints the local server's reply to `srvr`."""
-    return answer(cluster, "srvr")
+    return build_four_letter_command(cluster, "srvr")
 
 
-def answer(cluster: Cluster, word: str) -> str:
+def build_four_letter_command(cluster: Cluster, word: str) -> str:
     """Return a shell command that prints the local server's reply to one of ZooKeeper's four-letter commands."""
     connect = f"exec 3<>/dev/tcp/$address/$port && printf {word} >&3 && cat <&3"
     script = "; ".join([f"port={cluster.zookeeper.client_port}", *_FIND_ADDRESS, connect])
     return f"timeout 5 bash -c {sh(script)} 2>/dev/null"
 
 
-def refuses_sessions(cluster: Cluster, variable: str, *, tls_unless: str = "") -> str:
+def build_session_refusal_test(cluster: Cluster, variable: str, *, tls_unless: str = "") -> str:
     """Return a shell command that succeeds if the local server has answered `srvr`, but does not open a session.
 
     `variable` is the name of the shell variable with that answer. The session is tried only if clients have written to
@@ -77,18 +77,20 @@ def refuses_sessions(cluster: Cluster, variable: str, *, tls_unless: str = "") -
     find_server = "; ".join((f"port={cluster.zookeeper.client_port}", *_FIND_ADDRESS, detect_tls))
     if tls_unless:
         find_server += f"; [ ! -e {sh(tls_unless)} ] || tls="
-    return f"{{ {session.is_in_use(variable)} && ! {session.opens(find_server)}; }}"
+    return f"{{ {session.build_in_use_test(variable)} && ! {session.build_session_test(find_server)}; }}"
 
 
-def _ready(cluster: Cluster, host: Host) -> str:
+def _build_ready_test(cluster: Cluster, host: Host) -> str:
     """Return a shell command that succeeds once the local server is in the quorum and opens sessions.
 
     An ensemble of two is special, because neither server works without the other. When a single server gets a second
     one, the new server starts first. It cannot serve until the old one, which still serves alone, is restarted with the
     new configuration. So it also counts as ready while it waits and the other one serves.
     """
-    refuses = refuses_sessions(cluster, "_srvr")
-    ready = f"""{{ _srvr=$({srvr(cluster)}); printf '%s\\n' "$_srvr" | grep -q '^Mode: ' && ! {refuses}; }}"""
+    refuses = build_session_refusal_test(cluster, "_srvr")
+    ready = (
+        f"""{{ _srvr=$({build_srvr_command(cluster)}); printf '%s\\n' "$_srvr" | grep -q '^Mode: ' && ! {refuses}; }}"""
+    )
 
     others = [other for other in cluster.with_role(Role.ZOOKEEPER) if other is not host]
     is_one_of_two = len(others) == 1
@@ -97,5 +99,5 @@ def _ready(cluster: Cluster, host: Host) -> str:
 
     ask_other = f"exec 3<>/dev/tcp/{others[0].address}/{cluster.zookeeper.client_port} && printf srvr >&3 && cat <&3"
     other_serves = f"timeout 5 bash -c {sh(ask_other)} 2>/dev/null | grep -q '^Mode: '"
-    waits_for_quorum = f"{srvr(cluster)} | grep -q 'not currently serving'"
+    waits_for_quorum = f"{build_srvr_command(cluster)} | grep -q 'not currently serving'"
     return f"{ready} || {{ {waits_for_quorum} && {other_serves}; }}"

@@ -24,14 +24,14 @@ _TIMEOUT_MS = 10_000
 _CLOSE_SESSION = -11
 
 
-def _printf(body: bytes) -> str:
+def _build_send_command(body: bytes) -> str:
     """Return a shell command that writes one length-prefixed packet to file descriptor 4."""
     packet = struct.pack(">i", len(body)) + body
     return "printf '" + "".join(f"\\{byte:o}" for byte in packet) + "' >&4"
 
 
-_CONNECT = _printf(struct.pack(">iqiqi16s?", 0, 0, _TIMEOUT_MS, 0, 16, b"", False))
-_CLOSE = _printf(struct.pack(">ii", 1, _CLOSE_SESSION))
+_CONNECT = _build_send_command(struct.pack(">iqiqi16s?", 0, 0, _TIMEOUT_MS, 0, 16, b"", False))
+_CLOSE = _build_send_command(struct.pack(">ii", 1, _CLOSE_SESSION))
 _OPEN = (
     'if [ -n "$tls" ] && command -v openssl >/dev/null',
     "then case $address in *:*) address=[$address] ;; esac",
@@ -47,7 +47,7 @@ _OPEN = (
 """Bash commands that connect to the server (reading on descriptor 3, writing on 4), and open and close a session."""
 
 
-def opens(locate_server: str) -> str:
+def build_session_test(locate_server: str) -> str:
     """Return a shell command that succeeds if the server opens a session.
 
     `locate_server` has bash commands that set the variables `address`, `port` and `tls`.
@@ -55,7 +55,7 @@ def opens(locate_server: str) -> str:
     return f"timeout {_SECONDS} bash -c {sh('; '.join((locate_server, *_OPEN)))} 2>/dev/null"
 
 
-def is_in_use(variable: str) -> str:
+def build_in_use_test(variable: str) -> str:
     """Return a shell command that succeeds if clients have created znodes, judging by the `srvr` reply in
     `variable`.
     """

@@ -46,9 +46,9 @@ _SWITCHES = {
 _VERIFY_NAMES = "ssl.quorum.hostnameVerification"
 
 
-def settings(cluster: Cluster) -> dict[str, str]:
+def build_settings(cluster: Cluster) -> dict[str, str]:
     """Return the TLS settings of zoo.cfg for the cluster's phase."""
-    phase = phase_of(cluster)
+    phase = get_phase(cluster)
     if phase is TlsPhase.OFF:
         return {}
 
@@ -58,9 +58,9 @@ def settings(cluster: Cluster) -> dict[str, str]:
     return {**_COMMON, _VERIFY_NAMES: cluster.zookeeper.settings.get(_VERIFY_NAMES, "false"), **_SWITCHES[phase]}
 
 
-def files(cluster: Cluster, host: Host) -> list[Resource]:
+def build_files(cluster: Cluster, host: Host) -> list[Resource]:
     """Return the keystore with a server's key and certificate, and the truststore with the CAs that it trusts."""
-    if phase_of(cluster) is TlsPhase.OFF:
+    if get_phase(cluster) is TlsPhase.OFF:
         return []
     if not cluster.vault or host.name not in cluster.vault.hosts:
         # The server is about to leave, or TLS is about to be turned off. It keeps its current files until then.
@@ -74,24 +74,24 @@ def files(cluster: Cluster, host: Host) -> list[Resource]:
     ]
 
 
-def removed(facts: Facts) -> list[Resource]:
+def remove_files(facts: Facts) -> list[Resource]:
     """Return the resources that remove the keystore and the truststore, if mesosctl has installed them on the host."""
     return [FileReverted(path=path) for path in (KEYSTORE, TRUSTSTORE) if path in facts.zookeeper.records]
 
 
-def client_variables(cluster: Cluster) -> dict[str, str]:
+def build_client_variables(cluster: Cluster) -> dict[str, str]:
     """Return the environment variable that makes mesosctl's own Mesos programs use TLS, once the servers accept it."""
-    return {CLIENT_VARIABLE: "true"} if is_declared(cluster) and phase_of(cluster) is not TlsPhase.OFF else {}
+    return {CLIENT_VARIABLE: "true"} if is_declared(cluster) and get_phase(cluster) is not TlsPhase.OFF else {}
 
 
 def is_declared(cluster: Cluster) -> bool:
     """Whether the inventory asks mesosctl to set up TLS."""
     is_requested = cluster.secure and cluster.zookeeper.tls and cluster.with_role(Role.ZOOKEEPER)
-    return bool(is_requested) and not own_settings(cluster)
+    return bool(is_requested) and not find_operator_settings(cluster)
 
 
-def own_settings(cluster: Cluster) -> list[str]:
-    """Return the TLS settings in `zookeeper.settings` that conflict with mesosctl's.
+def find_operator_settings(cluster: Cluster) -> list[str]:
+    """Return the TLS settings in `zookeeper.parse_zoo_cfg` that conflict with mesosctl's.
 
     If there are any, the operator manages TLS, and mesosctl does not set it up.
     """
@@ -104,26 +104,26 @@ def own_settings(cluster: Cluster) -> list[str]:
 
 def is_too_old(version: str) -> bool:
     """Whether this release of ZooKeeper cannot be set up for TLS; False if the version is unknown."""
-    return () < versions.numbers(version) < versions.numbers(OLDEST)
+    return () < versions.parse_version(version) < versions.parse_version(OLDEST)
 
 
-def old_version(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
+def find_too_old_version(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """Return a running or declared ZooKeeper version that is too old for TLS, or "" if none is known."""
     server_facts = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
-    releases = [versions.of_tarball(cluster)]
-    releases += [host.zookeeper.version or versions.declared(cluster, host) for host in server_facts]
+    releases = [versions.get_tarball_version(cluster)]
+    releases += [host.zookeeper.version or versions.predict_version(cluster, host) for host in server_facts]
     return next(filter(is_too_old, releases), "")
 
 
-def phase_of(cluster: Cluster) -> TlsPhase:
+def get_phase(cluster: Cluster) -> TlsPhase:
     """Return the phase to configure the servers for: the one set by `with_phase`, or else the inventory's goal."""
     phase = cluster.zookeeper.tls_phase
-    return _goal(cluster) if phase is None else phase
+    return _get_goal_phase(cluster) if phase is None else phase
 
 
-def in_phase(cluster: Cluster, phase: TlsPhase) -> Cluster:
+def with_phase(cluster: Cluster, phase: TlsPhase) -> Cluster:
     """Return the cluster with its servers to be configured for `phase`."""
-    if phase is phase_of(cluster):
+    if phase is get_phase(cluster):
         return cluster
     return replace(cluster, zookeeper=replace(cluster.zookeeper, tls_phase=phase))
 
@@ -133,7 +133,7 @@ def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
     If a server is too old for TLS, `zookeeper.tls` is also turned off in the result.
     """
-    if is_declared(cluster) and old_version(cluster, facts):
+    if is_declared(cluster) and find_too_old_version(cluster, facts):
         cluster = replace(cluster, zookeeper=replace(cluster.zookeeper, tls=False))
 
     servers = [
@@ -144,15 +144,15 @@ def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     counted = [server for server in servers if server.serves] or [server for server in servers if server.ours]
 
     # After an interrupted switch the servers differ by one phase, and either of the two works with all of them.
-    return in_phase(cluster, TlsPhase(median_low(map(configured, counted)))) if counted else cluster
+    return with_phase(cluster, TlsPhase(median_low(map(read_configured_phase, counted)))) if counted else cluster
 
 
-def phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
+def plan_phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
     """Return the phases to go through, with a restart of all servers in each, to reach the inventory's goal.
 
     `cluster` must have the servers' current phase, as `keep_current_phase` returns it.
     """
-    current, goal = phase_of(cluster), _goal(cluster)
+    current, goal = get_phase(cluster), _get_goal_phase(cluster)
     if current is goal:
         return []
 
@@ -164,11 +164,11 @@ def phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
 
     # If an interrupted run has not brought all servers to the current phase, that phase is repeated first.
     step = 1 if goal > current else -1
-    is_current_complete = all(configured(server) is current and not server.pending for server in servers)
+    is_current_complete = all(read_configured_phase(server) is current and not server.pending for server in servers)
     return [TlsPhase(number) for number in range(current + step if is_current_complete else current, goal + step, step)]
 
 
-def configured(server: ZooKeeperFacts) -> TlsPhase:
+def read_configured_phase(server: ZooKeeperFacts) -> TlsPhase:
     """Return the phase in a server's zoo.cfg. TLS that mesosctl did not set up counts as OFF."""
     if server.settings.get("ssl.quorum.keyStore.location") != KEYSTORE or KEYSTORE not in server.records:
         return TlsPhase.OFF
@@ -176,5 +176,5 @@ def configured(server: ZooKeeperFacts) -> TlsPhase:
     return next(matching, TlsPhase.OFF)
 
 
-def _goal(cluster: Cluster) -> TlsPhase:
+def _get_goal_phase(cluster: Cluster) -> TlsPhase:
     return TlsPhase.REQUIRED if is_declared(cluster) else TlsPhase.OFF

@@ -14,17 +14,17 @@ PACKAGED_SINCE = {"debian": 12, "ubuntu": 23}
 """For each operating system, the first release whose ZooKeeper package is newer than 3.4."""
 
 
-def declared(cluster: Cluster, facts: Facts) -> str:
+def predict_version(cluster: Cluster, facts: Facts) -> str:
     """Return the version that the inventory installs on a host, or "" if that is unknown.
 
     It is known only from the name of a declared tarball, or if the operating system is so old that it has 3.4.
     """
     if cluster.zookeeper.tarball:
-        return of_tarball(cluster)
-    return "3.4" if () < numbers(facts.os_version) < (PACKAGED_SINCE.get(facts.os_id, 0),) else ""
+        return get_tarball_version(cluster)
+    return "3.4" if () < parse_version(facts.os_version) < (PACKAGED_SINCE.get(facts.os_id, 0),) else ""
 
 
-def of_tarball(cluster: Cluster) -> str:
+def get_tarball_version(cluster: Cluster) -> str:
     """Return the version in the file name of `zookeeper.tarball`, or "" if there is none."""
     tarball = cluster.zookeeper.tarball
     match = re.search(r"zookeeper-(3\.\d+\.\d+)", tarball.location.rpartition("/")[2]) if tarball else None
@@ -33,15 +33,15 @@ def of_tarball(cluster: Cluster) -> str:
 
 def needs_no_snapshot(version: str) -> bool:
     """Whether this release starts from a transaction log alone, and may run for months without writing a snapshot."""
-    return numbers(version)[:2] == (3, 4)
+    return parse_version(version)[:2] == (3, 4)
 
 
 def stalls_with_new_members(version: str) -> bool:
     """Whether this release has ZOOKEEPER-3829: after a rolling change of members, the leader may commit nothing."""
-    release = numbers(version)
+    release = parse_version(version)
     return (3, 5) <= release < (3, 5, 9) or (3, 6) <= release < (3, 6, 2)
 
 
-def numbers(version: str) -> tuple[int, ...]:
+def parse_version(version: str) -> tuple[int, ...]:
     """Return the first three numbers in a version. The result is () for "", which sorts before every version."""
     return tuple(int(number) for number in re.findall(r"\d+", version)[:3])

@@ -20,11 +20,11 @@ from mesosctl.facts import root_login
 from mesosctl.model import NODE_KEY, SCRIPTS_SSH_CONFIG, Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.support.addresses import is_loopback
-from mesosctl.support.text import host_list, some
+from mesosctl.support.text import host_list, list_some
 from mesosctl.tasks.common import is_named_after_foreign_address
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
-from mesosctl.verify.host_names import look_up
+from mesosctl.verify.host_names import resolve_node_names
 
 TITLE = "SSH"
 LOG_IN = rf"""options="-i $(echo ~root)/{NODE_KEY} -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=30"
@@ -51,12 +51,12 @@ sntrup761, which costs several times as much as the rest of a login, and this se
 """
 
 
-def key_of(line: str) -> str:
+def strip_key_comment(line: str) -> str:
     """Return the key type and the key from a line of a public key file."""
     return " ".join(line.split()[:2])
 
 
-def key_files(host: Host, user: str) -> list[str]:
+def list_authorized_keys_files(host: Host, user: str) -> list[str]:
     """Return the paths from which sshd reads a user's public keys (AuthorizedKeysFile in sshd_config(5))."""
     # The setting can depend on the user and the connection, so `sshd -T` is given both. It prints nothing while the
     # directory of the sshd service is missing, and then the default path is assumed.
@@ -75,9 +75,9 @@ def key_files(host: Host, user: str) -> list[str]:
     return [path if path.startswith("/") else f"{home}/{path}" for path in paths if path != "none"]
 
 
-def authorized(host: Host, user: str) -> str:
+def read_authorized_keys(host: Host, user: str) -> str:
     """Return the content of a user's authorized keys files. Fails if anyone but the user and root can change them."""
-    paths = " ".join(map(shlex.quote, key_files(host, user)))
+    paths = " ".join(map(shlex.quote, list_authorized_keys_files(host, user)))
     if not paths:
         pytest.skip(f"sshd reads no keys of {user} (AuthorizedKeysFile none)")
 
@@ -94,13 +94,17 @@ def authorized(host: Host, user: str) -> str:
 def test_operator_key(host: Host, node: Node, cluster: Cluster) -> None:
     """The operator's key is accepted, and only root and the user can change the accepted keys"""
     user = host.check_output('echo "${SUDO_USER:-}"') or node.ssh.user  # ~/.ssh/config may name another one
-    assert key_of(cluster.keys.operator_public) in authorized(host, user), f"the operator's key is not among {user}'s"
+    assert strip_key_comment(cluster.keys.operator_public) in read_authorized_keys(host, user), (
+        f"the operator's key is not among {user}'s"
+    )
 
 
 @check(when=lambda cluster: bool(cluster.keys.node_public))
 def test_nodes_key(host: Host, cluster: Cluster) -> None:
     """The nodes' key is accepted for root"""
-    assert key_of(cluster.keys.node_public) in authorized(host, "root"), "the nodes' key is not among root's"
+    assert strip_key_comment(cluster.keys.node_public) in read_authorized_keys(host, "root"), (
+        "the nodes' key is not among root's"
+    )
 
 
 @check(Role.MASTER, when=lambda cluster: bool(cluster.keys.node_public))
@@ -115,20 +119,20 @@ def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callabl
     denied_by_reason: dict[str, list[str]] = {}
     for other in (other for other in cluster.hosts if other.name in failures):
         key, message = failures[other.name]
-        if setting := _obstacle(cluster, node, other, on):
+        if setting := _find_root_login_obstacle(cluster, node, other, on):
             denied_by_reason.setdefault(setting, []).append(other.name)
         elif key == "accepted":
             denied_by_reason.setdefault("the key is accepted, but root gets no session", []).append(other.name)
         else:
             faults.append(f"{other.name} ({message})")
 
-    assert not faults, f"not reached: {some(faults, 'hosts')}"
+    assert not faults, f"not reached: {list_some(faults, 'hosts')}"
     if denied_by_reason:
         where = "; ".join(f"{host_list(names, 60)} ({setting})" for setting, names in denied_by_reason.items())
         pytest.skip(f"sshd refuses root's login on {where}, so the guide's start scripts do not work there")
 
 
-def _obstacle(cluster: Cluster, master: Node, node: Node, on: Callable[[Node], Host]) -> str:
+def _find_root_login_obstacle(cluster: Cluster, master: Node, node: Node, on: Callable[[Node], Host]) -> str:
     """Return the sshd setting on `node` that denies root a login from `master`.
 
     Returns "" if there is no such setting, or if the node cannot be reached.
@@ -137,8 +141,8 @@ def _obstacle(cluster: Cluster, master: Node, node: Node, on: Callable[[Node], H
         answer = on(node).run(f"master={shlex.quote(master.ip)}\n{root_login.QUESTION}")
     except TransportError:
         return ""
-    settings = root_login.read(answer.stdout.splitlines())
-    return settings.obstacle(master.ip, has_forced_command=cluster.hardening.restrict_node_key)
+    settings = root_login.parse_sshd_settings(answer.stdout.splitlines())
+    return settings.find_obstacle(master.ip, has_forced_command=cluster.hardening.restrict_node_key)
 
 
 @check(Role.AGENT, when=lambda cluster: bool(cluster.keys.node_public))
@@ -150,8 +154,8 @@ def test_agents_hold_no_private_key(host: Host, node: Node, cluster: Cluster) ->
         "for key in ~root/.ssh/*; do grep -q 'PRIVATE KEY' \"$key\" 2>/dev/null || continue; "
         "ssh-keygen -y -P '' -f \"$key\" </dev/null; done"
     )
-    public_keys = {key_of(line) for line in search.stdout.splitlines()}
-    assert key_of(cluster.keys.node_public) not in public_keys, "root has the nodes' private key"
+    public_keys = {strip_key_comment(line) for line in search.stdout.splitlines()}
+    assert strip_key_comment(cluster.keys.node_public) not in public_keys, "root has the nodes' private key"
 
 
 @check()
@@ -178,7 +182,7 @@ def test_names(host: Host, node: Node, cluster: Cluster) -> None:
     """The names of all hosts of the cluster resolve"""
     # Leave out hosts that are named after an address that only the control machine reaches: no host uses that name.
     named_hosts = [other for other in cluster.hosts if not is_named_after_foreign_address(other)]
-    for other, resolved in look_up(host, named_hosts):
+    for other, resolved in resolve_node_names(host, named_hosts):
         # Debian gives a host's own name a loopback address.
         is_itself = other.name == node.name and any(map(is_loopback, resolved))
         addresses = " ".join(sorted(resolved)) or "unknown"

@@ -14,30 +14,30 @@ from testinfra.host import Host
 from mesosctl.model import Cluster, Role
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.verify.checks import check
-from mesosctl.verify.services import running, starts_with_host
+from mesosctl.verify.services import assert_running, assert_starts_at_boot
 
 TITLE = "Docker"
 
 
-def engine(cluster: Cluster) -> bool:
+def has_docker_engine(cluster: Cluster) -> bool:
     return cluster.docker.source != "none"
 
 
-@check(Role.AGENT, when=engine)
+@check(Role.AGENT, when=has_docker_engine)
 def test_engine_starts_with_the_host(host: Host) -> None:
     """The Docker engine starts with the host"""
-    starts_with_host(host, "docker")
+    assert_starts_at_boot(host, "docker")
 
 
-@check(Role.AGENT, when=engine)
+@check(Role.AGENT, when=has_docker_engine)
 def test_engine_answers(host: Host) -> None:
     """The Docker engine runs and responds"""
-    running(host, "docker")
+    assert_running(host, "docker")
     answer = host.run("docker version --format '{{.Server.Version}}'")
     assert answer.rc == 0, answer.stderr.strip() or "docker is not responding"
 
 
-@check(Role.AGENT, when=lambda cluster: engine(cluster) and bool(cluster.docker.mirrors))
+@check(Role.AGENT, when=lambda cluster: has_docker_engine(cluster) and bool(cluster.docker.mirrors))
 def test_registry_mirrors(host: Host, cluster: Cluster) -> None:
     """The running engine uses the declared registry mirrors"""
     loaded = host.check_output("docker info --format '{{range .RegistryConfig.Mirrors}}{{.}} {{end}}'").split()
@@ -56,7 +56,7 @@ def test_docker_repository(host: Host, cluster: Cluster) -> None:
         pytest.skip("the host is installed from a bundle")
 
     if not host.file("/etc/debian_version").exists:
-        enabled_and_checked(host, address)
+        assert_dnf_repository_verified(host, address)
     elif cluster.docker.source == "auto":
         pytest.skip("the engine is the distribution's own")
     else:
@@ -65,7 +65,7 @@ def test_docker_repository(host: Host, cluster: Cluster) -> None:
         assert sources, f"apt has no list of packages from {address} with a good signature"
 
 
-def enabled_and_checked(host: Host, address: str) -> None:
+def assert_dnf_repository_verified(host: Host, address: str) -> None:
     """Fail unless dnf has an enabled repository below `address`, and checks its signatures (dnf.conf(5))."""
     settings = configparser.ConfigParser(strict=False, interpolation=None)
     settings.read_string(host.check_output("cat /etc/yum.repos.d/*.repo"))

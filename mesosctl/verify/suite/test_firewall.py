@@ -20,11 +20,11 @@ from mesosctl.verify.checks import check
 TITLE = "Firewall"
 
 
-def managed(cluster: Cluster) -> bool:
+def is_firewall_managed(cluster: Cluster) -> bool:
     return cluster.firewall is FirewallMode.MANAGED
 
 
-@check(when=lambda cluster: managed(cluster) and len(cluster.hosts) > 1)
+@check(when=lambda cluster: is_firewall_managed(cluster) and len(cluster.hosts) > 1)
 def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on: Callable[[Node], Host]) -> None:
     """No firewall keeps the host from the servers that it needs"""
     ports = []
@@ -67,7 +67,7 @@ def is_down(server: Node, on: Callable[[Node], Host]) -> bool:
     return False
 
 
-@check(when=managed)
+@check(when=is_firewall_managed)
 def test_firewall_after_a_boot(host: Host) -> None:
     """firewalld has the cluster's rules, and will have them after a reboot"""
     # mesosctl records each rule that it has added in this file, as: store, zone, ports, source.

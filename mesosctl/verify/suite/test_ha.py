@@ -12,28 +12,40 @@ from testinfra.host import Host
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check
-from mesosctl.verify.http import Ask, answering
-from mesosctl.verify.services import environment
-from mesosctl.verify.suite.test_mesos import PREFIX, address, at_port, configuration, has_zookeeper, servers, zookeeper
+from mesosctl.verify.http import Ask, ask_all
+from mesosctl.verify.services import read_env_file
+from mesosctl.verify.suite.test_mesos import (
+    PREFIX,
+    format_host_port,
+    get_config_dir,
+    has_zookeeper,
+    list_zookeeper_servers,
+    parse_zk_url,
+    read_address_flag,
+)
 
 TITLE = "HA"
 
 
-def several(cluster: Cluster) -> bool:
+def has_several_masters(cluster: Cluster) -> bool:
     return len(cluster.with_role(Role.MASTER)) > 1
 
 
 @check(Role.MASTER, when=has_zookeeper)
 def test_master_zookeeper(host: Host, cluster: Cluster) -> None:
     """The master is elected in the cluster's ZooKeeper"""
-    configured = address(host, environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX).get("zk", ""))
-    assert zookeeper(configured) == (servers(cluster), cluster.mesos.zk_path), "MESOS_zk leads elsewhere"
+    configured = read_address_flag(
+        host, read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", PREFIX).get("zk", "")
+    )
+    assert parse_zk_url(configured) == (list_zookeeper_servers(cluster), cluster.mesos.zk_path), (
+        "MESOS_zk leads elsewhere"
+    )
 
 
 @check(Role.MASTER, when=has_zookeeper)
 def test_master_quorum(host: Host, cluster: Cluster) -> None:
     """The quorum is a majority of the masters"""
-    configured = environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX).get("quorum", "")
+    configured = read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", PREFIX).get("quorum", "")
     assert configured.isdigit(), f"MESOS_quorum is {configured or 'not set'}"
     assert int(configured) > len(cluster.with_role(Role.MASTER)) / 2, f"{configured} is not a majority"
 
@@ -41,24 +53,24 @@ def test_master_quorum(host: Host, cluster: Cluster) -> None:
 @check(Role.MASTER, once=True)
 def test_one_leading_master(cluster: Cluster, ask: Ask) -> None:
     """One master leads"""
-    answers = answering(ask, cluster, Role.MASTER, "/metrics/snapshot")
+    answers = ask_all(ask, cluster, Role.MASTER, "/metrics/snapshot")
     leading = [name for name, answer in answers.items() if answer.json.get("master/elected") == 1]
     assert len(leading) == 1, f"{', '.join(leading) or 'none'} leads"
 
 
-@check(Role.MASTER, when=several)
+@check(Role.MASTER, when=has_several_masters)
 def test_redirects(node: Node, cluster: Cluster, ask: Ask) -> None:
     """The master redirects clients to the leader"""
     answer = ask(node, Role.MASTER, "/redirect")
     assert answer.status == 307, f"/redirect answers {answer.status}"
     leader_address = answer.headers.get("location", "").partition("//")[2].partition("/")[0]
-    master_addresses = {at_port(other, cluster.mesos.master.port) for other in cluster.with_role(Role.MASTER)}
+    master_addresses = {format_host_port(other, cluster.mesos.master.port) for other in cluster.with_role(Role.MASTER)}
     assert leader_address in master_addresses, f"it sends them to {leader_address or 'nowhere'}"
 
 
-@check(Role.MASTER, once=True, when=several)
+@check(Role.MASTER, once=True, when=has_several_masters)
 def test_masters_agree(cluster: Cluster, ask: Ask) -> None:
     """All masters name the same leader"""
-    answers = answering(ask, cluster, Role.MASTER, "/redirect")
+    answers = ask_all(ask, cluster, Role.MASTER, "/redirect")
     leaders = {name: answer.headers.get("location", "nobody") for name, answer in answers.items()}
     assert len(set(leaders.values())) == 1, f"they name {leaders or 'nobody'}"

@@ -13,11 +13,11 @@ from testinfra.host import Host
 
 from mesosctl.inspection import probe_clients
 from mesosctl.model import Cluster, Role
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import fetch
-from mesosctl.verify.services import running, starts_again, starts_with_host
+from mesosctl.verify.services import assert_restarts_on_exit, assert_running, assert_starts_at_boot
 
 TITLE = "Ingress"
 UNCLAIMED = "-.invalid"
@@ -27,14 +27,14 @@ UNCLAIMED = "-.invalid"
 @check(Role.INGRESS)
 def test_ingress_starts_with_the_host(host: Host) -> None:
     """The ingress starts with the host, and restarts if it exits"""
-    starts_with_host(host, "mesos-ingress")
-    starts_again(host, "mesos-ingress")
+    assert_starts_at_boot(host, "mesos-ingress")
+    assert_restarts_on_exit(host, "mesos-ingress")
 
 
 @check(Role.INGRESS)
 def test_ingress_answers(host: Host, cluster: Cluster) -> None:
     """HAProxy answers requests"""
-    running(host, "mesos-ingress")
+    assert_running(host, "mesos-ingress")
     settings = cluster.settings(Ingress)
     has_tls = cluster.secure or settings.certificates or settings.acme
     for scheme, port in (("http", settings.http_port), *([("https", settings.https_port)] if has_tls else [])):
@@ -45,7 +45,7 @@ def test_ingress_answers(host: Host, cluster: Cluster) -> None:
 @check(Role.INGRESS)
 def test_ingress_follows_marathon(host: Host) -> None:
     """The ingress has Marathon's current routes"""
-    running(host, "mesos-ingress")
+    assert_running(host, "mesos-ingress")
     trouble = json.loads(host.file("/run/mesos-ingress/status.json").content_string)["trouble"]
     assert not trouble, trouble
 
@@ -53,7 +53,7 @@ def test_ingress_follows_marathon(host: Host) -> None:
 @check(Role.INGRESS)
 def test_urls_lead_to_their_tasks(host: Host) -> None:
     """Each host name has its certificate, and leads to a task of its app"""
-    running(host, "mesos-ingress")
-    probes = probe_clients.read_urls("", host.run("sh -c %s", probe_clients.urls_program()).stdout)
+    assert_running(host, "mesos-ingress")
+    probes = probe_clients.read_urls("", host.run("sh -c %s", probe_clients.build_urls_program()).stdout)
     failures = [probe.failure for probe in probes if probe.failure]
-    assert not failures, some(failures, "URLs")
+    assert not failures, list_some(failures, "URLs")

@@ -12,8 +12,13 @@ from testinfra.host import Host
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check
-from mesosctl.verify.http import Ask, answering, of_leading_master
-from mesosctl.verify.services import open_files, running, starts_again, starts_with_host
+from mesosctl.verify.http import Ask, ask_all, ask_leading_master
+from mesosctl.verify.services import (
+    assert_open_files_limit,
+    assert_restarts_on_exit,
+    assert_running,
+    assert_starts_at_boot,
+)
 
 TITLE = "Marathon"
 
@@ -30,20 +35,20 @@ def test_marathon_start_script(host: Host, cluster: Cluster) -> None:
 @check(Role.MARATHON)
 def test_marathon_starts_with_the_host(host: Host) -> None:
     """Marathon starts with the host"""
-    starts_with_host(host, "marathon")
+    assert_starts_at_boot(host, "marathon")
 
 
 @check(Role.MARATHON)
 def test_marathon_starts_again(host: Host) -> None:
     """Marathon starts again when its program ends"""
-    starts_again(host, "marathon")
+    assert_restarts_on_exit(host, "marathon")
 
 
 @check(Role.MARATHON)
 def test_marathon_answers(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None:
     """Marathon runs and responds"""
-    running(host, "marathon")
-    open_files(host, "marathon", cluster.limits.nofile)
+    assert_running(host, "marathon")
+    assert_open_files_limit(host, "marathon", cluster.limits.nofile)
     answer = ask(node, Role.MARATHON, "/ping")
     assert answer.status == 200, f"/ping answers {answer.status}"
 
@@ -51,7 +56,7 @@ def test_marathon_answers(host: Host, node: Node, cluster: Cluster, ask: Ask) ->
 @check(Role.MARATHON, once=True)
 def test_one_marathon_leads(cluster: Cluster, ask: Ask) -> None:
     """One Marathon leads, and all name the same leader"""
-    answers = answering(ask, cluster, Role.MARATHON, "/v2/leader")
+    answers = ask_all(ask, cluster, Role.MARATHON, "/v2/leader")
     leaders = {name: answer.json.get("leader") for name, answer in answers.items() if answer.status == 200}
     assert leaders, "none leads"
     assert len(set(leaders.values())) == 1, f"they name {leaders}"
@@ -60,6 +65,6 @@ def test_one_marathon_leads(cluster: Cluster, ask: Ask) -> None:
 @check(Role.MARATHON, once=True)
 def test_marathon_framework(cluster: Cluster, ask: Ask) -> None:
     """Marathon is an active framework of the leading master"""
-    frameworks = of_leading_master(ask, cluster, "/frameworks").json["frameworks"]
+    frameworks = ask_leading_master(ask, cluster, "/frameworks").json["frameworks"]
     active = [framework["name"] for framework in frameworks if framework["active"] and framework["name"] == "marathon"]
     assert len(active) == 1, f"it has {len(active)} of them"

@@ -18,11 +18,17 @@ from mesosctl.inspection.agent_probes import ProbeVerdict, probe_agents
 from mesosctl.model import Cluster, DiskType, Role
 from mesosctl.model import Host as Node
 from mesosctl.support.addresses import is_address
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.verify.checks import check
-from mesosctl.verify.http import Ask, of_leading_master
-from mesosctl.verify.services import environment, open_files, running, starts_again, starts_with_host
+from mesosctl.verify.http import Ask, ask_leading_master
+from mesosctl.verify.services import (
+    assert_open_files_limit,
+    assert_restarts_on_exit,
+    assert_running,
+    assert_starts_at_boot,
+    read_env_file,
+)
 
 TITLE = "Mesos"
 
@@ -30,28 +36,28 @@ PREFIX = "MESOS_"
 """Mesos reads each flag from an environment variable with this prefix."""
 
 
-def configuration(cluster: Cluster) -> str:
+def get_config_dir(cluster: Cluster) -> str:
     """Return the folder of Mesos' environment files. It is below the install prefix, except for OS packages in /usr."""
     return "/etc/mesos" if cluster.mesos.prefix == "/usr" else f"{cluster.mesos.prefix}/etc/mesos"
 
 
-def servers(cluster: Cluster) -> list[str]:
+def list_zookeeper_servers(cluster: Cluster) -> list[str]:
     """Return the sorted `host:port` of all ZooKeeper servers, as a zk:// URL lists them."""
-    return sorted(at_port(node, cluster.zookeeper.client_port) for node in cluster.with_role(Role.ZOOKEEPER))
+    return sorted(format_host_port(node, cluster.zookeeper.client_port) for node in cluster.with_role(Role.ZOOKEEPER))
 
 
-def at_port(node: Node, port: int) -> str:
-    return f"{bracketed(node.address)}:{port}"
+def format_host_port(node: Node, port: int) -> str:
+    return f"{bracket_ipv6(node.address)}:{port}"
 
 
-def zookeeper(url: str) -> tuple[list[str], str]:
+def parse_zk_url(url: str) -> tuple[list[str], str]:
     """Return the sorted servers and the path of a zk:// URL."""
     rest = url.removeprefix("zk://").rpartition("@")[2]
     names, _, path = rest.partition("/")
     return sorted(names.split(",")), f"/{path}"
 
 
-def address(host: Host, value: str) -> str:
+def read_address_flag(host: Host, value: str) -> str:
     """Return the address in the value of the flag `zk` or `master`.
 
     A ZooKeeper URL with a password is kept in a file. The value is then `file://PATH`, and that file is read.
@@ -59,9 +65,9 @@ def address(host: Host, value: str) -> str:
     return str(host.check_output("cat %s", value.removeprefix("file://"))) if value.startswith("file://") else value
 
 
-def nodes(host: Host, cluster: Cluster, name: str) -> set[str]:
+def read_node_list(host: Host, cluster: Cluster, name: str) -> set[str]:
     """Return the addresses in the configuration file `name`, such as `masters` or `agents`."""
-    text = host.check_output("cat %s", f"{configuration(cluster)}/{name}")
+    text = host.check_output("cat %s", f"{get_config_dir(cluster)}/{name}")
     return {line.strip() for line in text.splitlines() if line.strip() and not line.startswith("#")}
 
 
@@ -72,7 +78,7 @@ def has_zookeeper(cluster: Cluster) -> bool:
 @check(Role.MASTER)
 def test_master_environment(host: Host, cluster: Cluster) -> None:
     """mesos-master-env.sh has the declared directories and port"""
-    actual = environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX)
+    actual = read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", PREFIX)
     expected = {
         "work_dir": cluster.mesos.master.work_dir,
         "log_dir": cluster.mesos.log_dir,
@@ -86,7 +92,7 @@ def test_master_environment(host: Host, cluster: Cluster) -> None:
 @check(Role.AGENT)
 def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
     """mesos-agent-env.sh has the declared directories, port and containerizers"""
-    actual = environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX)
+    actual = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", PREFIX)
     agent = cluster.agent(node)
     expected = {
         "work_dir": agent.work_dir,
@@ -104,8 +110,8 @@ def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
 @check(Role.AGENT)
 def test_slave_environment(host: Host, cluster: Cluster) -> None:
     """mesos-slave-env.sh, the guide's name for the same file, has the same content"""
-    agent_variables = environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX)
-    slave_variables = environment(host, f"{configuration(cluster)}/mesos-slave-env.sh", PREFIX)
+    agent_variables = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", PREFIX)
+    slave_variables = read_env_file(host, f"{get_config_dir(cluster)}/mesos-slave-env.sh", PREFIX)
     assert agent_variables == slave_variables, "the two files differ"
 
 
@@ -115,7 +121,7 @@ def test_lists_of_nodes(host: Host, cluster: Cluster) -> None:
     masters = {node.address for node in cluster.with_role(Role.MASTER)}
     agents = {node.address for node in cluster.with_role(Role.AGENT)}
     for name, expected in (("masters", masters), ("slaves", agents), ("agents", agents)):
-        listed = nodes(host, cluster, name)
+        listed = read_node_list(host, cluster, name)
         assert listed == expected, f"{name} lists {', '.join(sorted(listed)) or 'nobody'}"
 
 
@@ -148,32 +154,32 @@ def test_agent_program(host: Host, cluster: Cluster) -> None:
 @check(Role.MASTER)
 def test_master_starts_with_the_host(host: Host) -> None:
     """The master starts with the host"""
-    starts_with_host(host, "mesos-master")
+    assert_starts_at_boot(host, "mesos-master")
 
 
 @check(Role.MASTER)
 def test_master_starts_again(host: Host) -> None:
     """The master starts again when its program ends"""
-    starts_again(host, "mesos-master")
+    assert_restarts_on_exit(host, "mesos-master")
 
 
 @check(Role.AGENT)
 def test_agent_starts_with_the_host(host: Host) -> None:
     """The agent starts with the host"""
-    starts_with_host(host, "mesos-agent")
+    assert_starts_at_boot(host, "mesos-agent")
 
 
 @check(Role.AGENT)
 def test_agent_starts_again(host: Host) -> None:
     """The agent starts again when its program ends"""
-    starts_again(host, "mesos-agent")
+    assert_restarts_on_exit(host, "mesos-agent")
 
 
 @check(Role.MASTER)
 def test_master_runs(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None:
     """The master runs and is healthy"""
-    running(host, "mesos-master")
-    open_files(host, "mesos-master", cluster.limits.nofile)
+    assert_running(host, "mesos-master")
+    assert_open_files_limit(host, "mesos-master", cluster.limits.nofile)
     answer = ask(node, Role.MASTER, "/health")
     assert answer.status == 200, f"/health answers {answer.status}"
 
@@ -181,8 +187,8 @@ def test_master_runs(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None
 @check(Role.AGENT)
 def test_agent_runs(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None:
     """The agent runs and is healthy"""
-    running(host, "mesos-agent")
-    open_files(host, "mesos-agent", cluster.limits.nofile)
+    assert_running(host, "mesos-agent")
+    assert_open_files_limit(host, "mesos-agent", cluster.limits.nofile)
     answer = ask(node, Role.AGENT, "/health")
     assert answer.status == 200, f"/health answers {answer.status}"
 
@@ -197,25 +203,27 @@ def test_work_dir_survives_a_boot(host: Host, node: Node, cluster: Cluster) -> N
 @check(Role.AGENT)
 def test_agent_master(host: Host, cluster: Cluster) -> None:
     """The agent uses the masters' address in ZooKeeper"""
-    configured = address(
-        host, environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX).get("master", "")
+    configured = read_address_flag(
+        host, read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", PREFIX).get("master", "")
     )
     if has_zookeeper(cluster):
-        assert zookeeper(configured) == (servers(cluster), cluster.mesos.zk_path), "it looks for the masters elsewhere"
+        assert parse_zk_url(configured) == (list_zookeeper_servers(cluster), cluster.mesos.zk_path), (
+            "it looks for the masters elsewhere"
+        )
     else:
         (master,) = cluster.with_role(Role.MASTER)
-        assert configured == at_port(master, cluster.mesos.master.port), f"it looks at {configured}"
+        assert configured == format_host_port(master, cluster.mesos.master.port), f"it looks at {configured}"
 
 
 @check(Role.AGENT)
 def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
     """The agent is registered and active with the leading master"""
-    as_registered(node, cluster, ask)
+    require_active_agent(node, cluster, ask)
 
 
-def as_registered(node: Node, cluster: Cluster, ask: Ask) -> Any:
+def require_active_agent(node: Node, cluster: Cluster, ask: Ask) -> Any:
     """Return the leading master's JSON entry for the agent on `node`. Fails unless it is registered and active."""
-    agents = of_leading_master(ask, cluster, "/slaves").json["slaves"]
+    agents = ask_leading_master(ask, cluster, "/slaves").json["slaves"]
     known = [agent for agent in agents if is_agent_of(node, agent, cluster)]
     assert known, "the leading master does not know it"
     active = [agent for agent in known if agent["active"]]
@@ -230,19 +238,19 @@ def is_agent_of(node: Node, agent: Any, cluster: Cluster) -> bool:
     compared in that case.
     """
     if is_address(node.address):
-        return bool(agent["pid"].rpartition("@")[2] == at_port(node, cluster.mesos.agent.port))
+        return bool(agent["pid"].rpartition("@")[2] == format_host_port(node, cluster.mesos.agent.port))
     return bool(agent["hostname"] == agent_hostname(cluster, node))
 
 
-def hosts_differ(cluster: Cluster) -> bool:
+def has_zones_or_disks(cluster: Cluster) -> bool:
     """Whether the inventory declares a zone, a region or extra disks for any agent."""
     return any(node.zone or node.region or cluster.agent(node).disks for node in cluster.with_role(Role.AGENT))
 
 
-@check(Role.AGENT, when=hosts_differ)
+@check(Role.AGENT, when=has_zones_or_disks)
 def test_zone_and_disks(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None:
     """The agent has the declared zone, region and disks, and its MOUNT disks are mounted"""
-    state = as_registered(node, cluster, ask)
+    state = require_active_agent(node, cluster, ask)
     domain = state.get("domain", {}).get("fault_domain", {})
     for kind, name in (("zone", node.zone), ("region", node.region)):
         assert not name or domain.get(kind) == {"name": name}, f"it is not in the {kind} {name}"

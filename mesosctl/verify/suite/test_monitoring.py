@@ -20,43 +20,43 @@ from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.transport.http import HttpAnswer, Login
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import fetch
-from mesosctl.verify.services import running, starts_again, starts_with_host
+from mesosctl.verify.services import assert_restarts_on_exit, assert_running, assert_starts_at_boot
 
 TITLE = "Monitoring"
 
 
-def monitored(cluster: Cluster) -> bool:
+def has_monitoring(cluster: Cluster) -> bool:
     return bool(cluster.with_role(Role.MONITORING))
 
 
-def ask(host: Host, cluster: Cluster, port: int, path: str, *, anonymous: bool = False) -> HttpAnswer:
+def fetch_local(host: Host, cluster: Cluster, port: int, path: str, *, anonymous: bool = False) -> HttpAnswer:
     """Send an HTTP GET from the host to one of its own ports, and return the response.
 
     The request has the credentials of the metrics user, if the cluster has any and `anonymous` is false.
     """
-    password = access.password(cluster)
+    password = access.metrics_password(cluster)
     login = Login(METRICS, password) if password and not anonymous else None
     return fetch(host, f"{access.scheme(cluster)}://127.0.0.1:{port}", path, login)
 
 
-def answer(host: Host, cluster: Cluster, port: int, path: str) -> str:
+def fetch_body(host: Host, cluster: Cluster, port: int, path: str) -> str:
     """Return the body of the response from a port of the host. Fails unless the status is 200."""
-    response = ask(host, cluster, port, path)
+    response = fetch_local(host, cluster, port, path)
     assert response.status == 200, f"{path} answers with status {response.status}"
     return response.body.decode()
 
 
-def data(host: Host, cluster: Cluster, path: str) -> Any:
+def query_prometheus(host: Host, cluster: Cluster, path: str) -> Any:
     """Return the field `data` of the response of the host's Prometheus to `/api/v1/PATH`."""
-    return json.loads(answer(host, cluster, cluster.settings(Monitoring).port, f"/api/v1/{path}"))["data"]
+    return json.loads(fetch_body(host, cluster, cluster.settings(Monitoring).port, f"/api/v1/{path}"))["data"]
 
 
-@check(when=monitored)
+@check(when=has_monitoring)
 def test_node_exporter(host: Host, cluster: Cluster) -> None:
     """The node exporter starts with the host, and shows the host's metrics"""
-    starts_with_host(host, "mesos-node-exporter")
-    starts_again(host, "mesos-node-exporter")
-    assert "\nnode_load1 " in answer(host, cluster, cluster.settings(Monitoring).node_port, "/metrics"), (
+    assert_starts_at_boot(host, "mesos-node-exporter")
+    assert_restarts_on_exit(host, "mesos-node-exporter")
+    assert "\nnode_load1 " in fetch_body(host, cluster, cluster.settings(Monitoring).node_port, "/metrics"), (
         "it does not report the load"
     )
 
@@ -64,15 +64,15 @@ def test_node_exporter(host: Host, cluster: Cluster) -> None:
 @check(Role.MONITORING)
 def test_prometheus_starts_with_the_host(host: Host) -> None:
     """Prometheus starts with the host, and again when it ends"""
-    starts_with_host(host, "mesos-prometheus")
-    starts_again(host, "mesos-prometheus")
+    assert_starts_at_boot(host, "mesos-prometheus")
+    assert_restarts_on_exit(host, "mesos-prometheus")
 
 
 @check(Role.MONITORING)
 def test_prometheus_reads_every_target(host: Host, node: Node, cluster: Cluster) -> None:
     """Prometheus reads the metrics of every host and service"""
-    running(host, "mesos-prometheus")
-    targets = data(host, cluster, "targets?state=active")["activeTargets"]
+    assert_running(host, "mesos-prometheus")
+    targets = query_prometheus(host, cluster, "targets?state=active")["activeTargets"]
     hosts = {target["labels"]["host"] for target in targets}
     missing = [other.name for other in cluster.hosts if other.name not in hosts]
     assert not missing, f"it does not know {', '.join(missing)}"
@@ -86,19 +86,19 @@ def test_prometheus_reads_every_target(host: Host, node: Node, cluster: Cluster)
 @check(Role.MONITORING)
 def test_prometheus_has_alert_rules(host: Host, cluster: Cluster) -> None:
     """Prometheus has rules for alerts, and all of them work"""
-    rules = [rule for group in data(host, cluster, "rules?type=alert")["groups"] for rule in group["rules"]]
+    rules = [rule for group in query_prometheus(host, cluster, "rules?type=alert")["groups"] for rule in group["rules"]]
     assert rules, "it has none"
     broken = [rule["name"] for rule in rules if rule["health"] == "err"]
     assert not broken, f"these fail: {', '.join(broken)}"
 
 
-@check(when=lambda cluster: monitored(cluster) and bool(access.password(cluster)))
+@check(when=lambda cluster: has_monitoring(cluster) and bool(access.metrics_password(cluster)))
 def test_monitoring_needs_a_login(host: Host, node: Node, cluster: Cluster) -> None:
     """Prometheus and the node exporter refuse requests without a password"""
     settings = cluster.settings(Monitoring)
     for port in (settings.node_port, settings.port) if node.has(Role.MONITORING) else (settings.node_port,):
         for path in ("/metrics", "/debug/pprof/"):
-            status = ask(host, cluster, port, path, anonymous=True).status
+            status = fetch_local(host, cluster, port, path, anonymous=True).status
             assert status == 401, f"{path} at port {port} answers with status {status}"
 
 
@@ -109,16 +109,16 @@ def sends_alerts(cluster: Cluster) -> bool:
 @check(Role.MONITORING, when=sends_alerts)
 def test_alertmanager_starts_with_the_host(host: Host) -> None:
     """Alertmanager starts with the host, and again when it ends"""
-    starts_with_host(host, alertmanager.SERVICE)
-    starts_again(host, alertmanager.SERVICE)
+    assert_starts_at_boot(host, alertmanager.SERVICE)
+    assert_restarts_on_exit(host, alertmanager.SERVICE)
 
 
 @check(Role.MONITORING, when=sends_alerts)
 def test_alerts_reach_their_receivers(host: Host, cluster: Cluster) -> None:
     """Prometheus sends its alerts to Alertmanager, and no notification has failed lately"""
-    running(host, alertmanager.SERVICE)
-    assert data(host, cluster, "alertmanagers")["activeAlertmanagers"], "Prometheus knows no Alertmanager"
-    samples = data(host, cluster, "query?query=mesosctl:failed_notifications!=0")["result"]
+    assert_running(host, alertmanager.SERVICE)
+    assert query_prometheus(host, cluster, "alertmanagers")["activeAlertmanagers"], "Prometheus knows no Alertmanager"
+    samples = query_prometheus(host, cluster, "query?query=mesosctl:failed_notifications!=0")["result"]
     failing = [f"{sample['metric']['integration']} on {sample['metric']['host']}" for sample in samples]
     assert not failing, f"these fail: {', '.join(failing)}; mesosctl alert test shows why"
 
@@ -127,7 +127,7 @@ def test_alerts_reach_their_receivers(host: Host, cluster: Cluster) -> None:
 def test_alertmanager_needs_its_own_login(host: Host, cluster: Cluster) -> None:
     """Alertmanager refuses requests without a password, and the login for metrics"""
     for anonymous in (True, False):
-        status = ask(
+        status = fetch_local(
             host, cluster, cluster.settings(Monitoring).alerts.port, "/api/v2/status", anonymous=anonymous
         ).status
         assert status == 401, f"it answers with status {status}"
@@ -136,7 +136,7 @@ def test_alertmanager_needs_its_own_login(host: Host, cluster: Cluster) -> None:
 @check(Role.MONITORING, when=lambda cluster: sends_alerts(cluster) and access.gossips(cluster))
 def test_alertmanagers_know_each_other(host: Host, cluster: Cluster) -> None:
     """The Alertmanagers know each other, so that an alert arrives once"""
-    response = host.run(alertmanager.ask(cluster, "/api/v2/status")).stdout
+    response = host.run(alertmanager.build_request(cluster, "/api/v2/status")).stdout
     assert " 200 " in response.partition("\n")[0], "it does not answer"
     peer_count = len(json.loads(response.partition("\n\n")[2])["cluster"]["peers"])
     expected = len(cluster.with_role(Role.MONITORING))

@@ -14,9 +14,9 @@ from testinfra.host import Host
 
 from mesosctl.inspection import probe_clients
 from mesosctl.model import Cluster, Role
-from mesosctl.shared.marathon_model.names_trouble import findings_of, may_lack_marathon
+from mesosctl.shared.marathon_model.names_trouble import may_lack_marathon, parse_findings
 from mesosctl.verify.checks import check
-from mesosctl.verify.services import running, starts_again, starts_with_host
+from mesosctl.verify.services import assert_restarts_on_exit, assert_running, assert_starts_at_boot
 
 TITLE = "Names"
 
@@ -24,14 +24,14 @@ _AS_TASK = "mount --bind /run/mesos-names/tasks/host.conf /etc/resolv.conf && ge
 """A shell command that resolves leader.mesos with the resolv.conf of tasks. It must run in its own mount namespace."""
 
 
-def _trouble(host: Host) -> str:
+def _read_reported_problems(host: Host) -> str:
     """Return the problems in the status file of `mesos-names` as one message, or "" if there are none.
 
     A problem that may only mean that Marathon is unreachable gets five seconds to disappear, because the service needs
     a moment to find Marathon again after Marathon has restarted.
     """
     for _ in range(10):
-        findings = findings_of(json.loads(host.file("/run/mesos-names/status.json").content_string))
+        findings = parse_findings(json.loads(host.file("/run/mesos-names/status.json").content_string))
         if not (findings and may_lack_marathon(findings[0].code)):
             break
         time.sleep(0.5)
@@ -41,14 +41,14 @@ def _trouble(host: Host) -> str:
 @check(Role.NAMES)
 def test_names_start_with_the_host(host: Host) -> None:
     """The names service starts with the host, and restarts if it exits"""
-    starts_with_host(host, "mesos-names")
-    starts_again(host, "mesos-names")
+    assert_starts_at_boot(host, "mesos-names")
+    assert_restarts_on_exit(host, "mesos-names")
 
 
 @check(Role.NAMES)
 def test_leader_resolves_for_tasks(host: Host) -> None:
     """leader.mesos resolves with the resolv.conf of tasks"""
-    running(host, "mesos-names")
+    assert_running(host, "mesos-names")
     lookup = host.run("unshare --mount sh -c %s", _AS_TASK)
     assert lookup.rc == 0, lookup.stderr.strip() or "leader.mesos does not resolve"
 
@@ -56,16 +56,16 @@ def test_leader_resolves_for_tasks(host: Host) -> None:
 @check(Role.NAMES)
 def test_names_follow_marathon(host: Host) -> None:
     """The resolver has Marathon's current names, and containers can reach it"""
-    running(host, "mesos-names")
-    trouble = _trouble(host)
+    assert_running(host, "mesos-names")
+    trouble = _read_reported_problems(host)
     assert not trouble, trouble
 
 
 @check(Role.NAMES)
 def test_tasks_reach_names_and_vips(host: Host, cluster: Cluster) -> None:
     """Command tasks, and the containers that are running, resolve a name and connect to a VIP"""
-    running(host, "mesos-names")
-    probes = probe_clients.read_names("", host.run("sh -c %s", probe_clients.names_program(cluster)).stdout)
+    assert_running(host, "mesos-names")
+    probes = probe_clients.read_names("", host.run("sh -c %s", probe_clients.build_names_program(cluster)).stdout)
     assert probes, "the probe has ended without a result"
     failures = [probe.failure for probe in probes if probe.failure]
     assert not failures, "; ".join(failures)

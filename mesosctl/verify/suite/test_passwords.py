@@ -14,7 +14,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import get
-from mesosctl.verify.routes import open_routes
+from mesosctl.verify.routes import find_unprotected_routes
 
 TITLE = "Passwords"
 
@@ -36,5 +36,5 @@ def test_no_answer_without_a_password(host: Host, node: Node, cluster: Cluster) 
             continue
         assert table.status == 200, f"{role} answers /system/routes with {table.status}"
 
-        unprotected = open_routes(host, endpoints.url(cluster, node, role), role, table.json)
+        unprotected = find_unprotected_routes(host, endpoints.build_service_url(cluster, node, role), role, table.json)
         assert not unprotected, f"{role} needs no password for {', '.join(unprotected)}"

@@ -23,12 +23,12 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_overrides, proxy_processes
 from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.model import Host as Node
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 from mesosctl.verify.checks import When, check
 
 TITLE = "Proxy"
 
-OF_ROOT = (
+ROOT_ONLY_FILES = (
     "/etc/apt/apt.conf.d/90mesosctl-proxy",
     "/etc/systemd/system/docker.service.d/http-proxy.conf",
     "/etc/sysconfig/docker",
@@ -41,14 +41,14 @@ LOGIN = re.compile(r"//[^/@]*@")
 """Matches the credentials in a URL."""
 
 
-def tool(name: str) -> When:
+def configures_tool(name: str) -> When:
     """Return a condition for `@check`: the cluster has a proxy, and mesosctl configures the tool `name` to use it."""
 
-    def told(cluster: Cluster) -> bool:
+    def is_configured(cluster: Cluster) -> bool:
         tools: ProxyTools = cluster.proxy.tools
         return cluster.proxy.configured and bool(getattr(tools, name))
 
-    return told
+    return is_configured
 
 
 def reveal_password(password: Secret) -> str:
@@ -58,30 +58,32 @@ def reveal_password(password: Secret) -> str:
     return password.value
 
 
-def address(cluster: Cluster, proxy: ProxyUrl) -> str:
+def format_proxy_url(cluster: Cluster, proxy: ProxyUrl) -> str:
     """Return the proxy's URL with its credentials, as in the environment variables (RFC 3986, 3.2.1)."""
     login = ""
     if cluster.proxy.username:
         password = f":{quote(reveal_password(cluster.proxy.password), safe='')}" if cluster.proxy.password else ""
         login = f"{quote(cluster.proxy.username, safe='')}{password}@"
-    return f"{proxy.scheme}://{login}{bracketed(proxy.host)}:{proxy.port}"
+    return f"{proxy.scheme}://{login}{bracket_ipv6(proxy.host)}:{proxy.port}"
 
 
-def expected(cluster: Cluster) -> dict[str, str]:
+def get_expected_urls(cluster: Cluster) -> dict[str, str]:
     """Return the URL of the declared proxy for each scheme that has one, with credentials."""
     declared = {"http": cluster.proxy.http, "https": cluster.proxy.https, "ftp": cluster.proxy.ftp}
-    return {scheme: address(cluster, proxy) for scheme, proxy in declared.items() if proxy}
+    return {scheme: format_proxy_url(cluster, proxy) for scheme, proxy in declared.items() if proxy}
 
 
-def direct(cluster: Cluster) -> set[str]:
+def list_direct_hosts(cluster: Cluster) -> set[str]:
     """Return the names and addresses that must be reached without the proxy."""
     nodes = {name for node in cluster.hosts for name in node.names_in_cluster}
     return set(cluster.proxy.no_proxy.hosts) | (nodes if cluster.proxy.no_proxy.nodes else set())
 
 
-def compare(actual_urls: dict[str, str], cluster: Cluster, schemes: tuple[str, ...] = ("http", "https", "ftp")) -> None:
+def assert_proxy_urls(
+    actual_urls: dict[str, str], cluster: Cluster, schemes: tuple[str, ...] = ("http", "https", "ftp")
+) -> None:
     """Fail if `actual_urls` has another proxy than the declared one for one of `schemes`. Never prints a password."""
-    for scheme, expected_url in expected(cluster).items():
+    for scheme, expected_url in get_expected_urls(cluster).items():
         if scheme in schemes:
             actual_url = actual_urls.get(scheme, "").rstrip("/")
             without_login = LOGIN.sub("//", actual_url) or "no proxy"
@@ -89,74 +91,78 @@ def compare(actual_urls: dict[str, str], cluster: Cluster, schemes: tuple[str, .
             assert actual_url == expected_url, f"{scheme} goes to the proxy with a different login, or none"
 
 
-def no_proxy(value: str, cluster: Cluster) -> None:
+def assert_no_proxy_list(value: str, cluster: Cluster) -> None:
     """Fail if the value of a `no_proxy` setting lacks a host that must be reached directly."""
-    missing = direct(cluster) - set(re.split(r"[,\s]+", value))
+    missing = list_direct_hosts(cluster) - set(re.split(r"[,\s]+", value))
     assert not missing, f"not reached directly: {', '.join(sorted(missing))}"
 
 
-def credentials(cluster: Cluster) -> tuple[str, str]:
+def get_credentials(cluster: Cluster) -> tuple[str, str]:
     """Return the user name and the password for the proxy. Each is "" if the inventory does not set it."""
     proxy = cluster.proxy
     return proxy.username or "", reveal_password(proxy.password) if proxy.password else ""
 
 
-def homes(host: Host, cluster: Cluster) -> list[str]:
+def list_home_directories(host: Host, cluster: Cluster) -> list[str]:
     """Return the home directories of the users in `proxy.users`, leaving out users that the host does not have."""
     directories = (host.run("getent passwd %s | cut -d: -f6", user).stdout.strip() for user in cluster.proxy.users)
     return [home for home in directories if home]
 
 
-def variables(text: str) -> dict[str, str]:
+def parse_variables(text: str) -> dict[str, str]:
     return {name: value for name, _, value in (line.partition("=") for line in text.splitlines())}
 
 
-def answer_to(host: Host, program: str) -> PrintedValues:
+def run_query_program(host: Host, program: str) -> PrintedValues:
     """Run a shell program that reports values with the shell function `tell`, and return those values."""
     answer = PrintedValues("-")
     for line in host.check_output(f"n=-\n{TELL}{program}").splitlines():
-        answer.line(line)
+        answer.add_line(line)
     return answer
 
 
-def not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
+def assert_not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
     """Fail if another file on the host overrides mesosctl's proxy settings for the tool `name`.
 
     The message gives that file's path, because `mesosctl plan` would find nothing to change.
     """
-    answer = answer_to(host, proxy_overrides.program(cluster, node, with_environments=name == "profile"))
+    answer = run_query_program(host, proxy_overrides.build_program(cluster, node, with_environments=name == "profile"))
     overrides = [override for override in proxy_overrides.read(cluster.proxy, answer) if override.tool == name]
     if overrides:
         raise AssertionError("; ".join(f"{override.message} ({override.fix})" for override in overrides))
 
 
-@check(when=tool("profile"))
+@check(when=configures_tool("profile"))
 def test_login_shell(host: Host, node: Node, cluster: Cluster) -> None:
     """Login shells have the proxy variables, in lower and upper case"""
-    not_overridden(host, node, cluster, "profile")
-    environment = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
-    compare({scheme: environment.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
-    compare({scheme: environment.get(f"{scheme.upper()}_PROXY", "") for scheme in expected(cluster)}, cluster)
+    assert_not_overridden(host, node, cluster, "profile")
+    environment = parse_variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
+    assert_proxy_urls(
+        {scheme: environment.get(f"{scheme}_proxy", "") for scheme in get_expected_urls(cluster)}, cluster
+    )
+    assert_proxy_urls(
+        {scheme: environment.get(f"{scheme.upper()}_PROXY", "") for scheme in get_expected_urls(cluster)}, cluster
+    )
 
 
-@check(when=tool("profile"))
+@check(when=configures_tool("profile"))
 def test_login_shell_direct(host: Host, cluster: Cluster) -> None:
     """Login shells connect to the cluster's hosts directly"""
-    environment = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
-    no_proxy(environment.get("no_proxy", ""), cluster)
-    no_proxy(environment.get("NO_PROXY", ""), cluster)
+    environment = parse_variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
+    assert_no_proxy_list(environment.get("no_proxy", ""), cluster)
+    assert_no_proxy_list(environment.get("NO_PROXY", ""), cluster)
 
 
-@check(Role.AGENT, when=lambda cluster: tool("profile")(cluster) or tool("containers")(cluster))
+@check(Role.AGENT, when=lambda cluster: configures_tool("profile")(cluster) or configures_tool("containers")(cluster))
 def test_agent_proxy(host: Host, cluster: Cluster) -> None:
     """The running agent gives the proxy to its fetcher and to new tasks"""
     if cluster.proxy.password:
         reveal_password(cluster.proxy.password)  # the comparison below needs it
 
-    running = proxy_processes.read(answer_to(host, proxy_processes.program()))
+    running = proxy_processes.read(run_query_program(host, proxy_processes.build_program()))
     if running is None:
         pytest.skip("the agent is not running")
-    if deviations := list(proxy_processes.deviations(cluster, running)):
+    if deviations := list(proxy_processes.describe_deviations(cluster, running)):
         raise AssertionError("; ".join(deviations))
 
 
@@ -174,7 +180,7 @@ rm -r "$data"
 """
 
 
-def targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
+def find_wget_targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
     """Return, for each URL, the host that wget connects to in a login shell: a name or address, perhaps with a port.
 
     The result is empty if the host has no wget, or cannot run it without a network.
@@ -186,12 +192,12 @@ def targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
     return {address: target.rstrip(".") for address, _, target in (line.partition(" ") for line in output.splitlines())}
 
 
-@check(when=tool("wget"))
+@check(when=configures_tool("wget"))
 def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """wget uses the proxy for all users, and connects to the cluster's hosts directly"""
-    not_overridden(host, node, cluster, "wget")
+    assert_not_overridden(host, node, cluster, "wget")
 
-    for path in ("/etc/wgetrc", *(f"{home}/.wgetrc" for home in homes(host, cluster))):
+    for path in ("/etc/wgetrc", *(f"{home}/.wgetrc" for home in list_home_directories(host, cluster))):
         text = host.check_output("cat %s", path)
         settings: dict[str, str] = {}
         for line in text.splitlines():
@@ -199,29 +205,31 @@ def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
             if sign and not name.lstrip().startswith("#"):
                 settings[name.strip().replace("-", "_")] = value.strip()
 
-        compare({scheme: settings.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
+        assert_proxy_urls(
+            {scheme: settings.get(f"{scheme}_proxy", "") for scheme in get_expected_urls(cluster)}, cluster
+        )
         assert settings.get("use_proxy", "on") == "on", f"{path} switches the proxy off"
-        no_proxy(settings.get("no_proxy", ""), cluster)
+        assert_no_proxy_list(settings.get("no_proxy", ""), cluster)
 
     # Besides reading the files, see where wget really connects to.
     declared = {"http": cluster.proxy.http, "https": cluster.proxy.https}
     proxies = {f"{scheme}://outside.invalid/": proxy for scheme, proxy in declared.items() if proxy}
-    for url, target in targets(host, proxies).items():
+    for url, target in find_wget_targets(host, proxies).items():
         proxy_host = proxies[url].host
         assert target.strip("[]") == proxy_host or re.fullmatch(
             rf"\[?{re.escape(proxy_host)}\]?:{proxies[url].port}", target
         ), f"wget connects to {target or 'nobody'} for {url}"
 
 
-@check(Role.AGENT, when=lambda cluster: tool("docker")(cluster) and cluster.docker.source != "none")
+@check(Role.AGENT, when=lambda cluster: configures_tool("docker")(cluster) and cluster.docker.source != "none")
 def test_docker_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """The Docker engine pulls images through the proxy"""
-    not_overridden(host, node, cluster, "docker")
+    assert_not_overridden(host, node, cluster, "docker")
 
     info = host.check_output("docker info --format '{{.HTTPProxy}}|{{.HTTPSProxy}}|{{.NoProxy}}'")
     http, https, direct_hosts = info.split("|")
     # `docker info` masks the credentials in a proxy's URL.
-    masked_urls = {scheme: LOGIN.sub("//xxxxx:xxxxx@", url) for scheme, url in expected(cluster).items()}
+    masked_urls = {scheme: LOGIN.sub("//xxxxx:xxxxx@", url) for scheme, url in get_expected_urls(cluster).items()}
     for scheme, actual_url in (("http", http), ("https", https)):
         assert actual_url.rstrip("/") == masked_urls.get(scheme, ""), f"{scheme} goes to {actual_url or 'no proxy'}"
 
@@ -229,8 +237,8 @@ def test_docker_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     assert not missing, f"not reached directly: {', '.join(sorted(missing))}"
 
     # The daemon's environment has the real credentials.
-    daemon_environment = variables(host.check_output("tr '\\0' '\\n' </proc/$(pgrep -o -x dockerd)/environ"))
-    compare(
+    daemon_environment = parse_variables(host.check_output("tr '\\0' '\\n' </proc/$(pgrep -o -x dockerd)/environ"))
+    assert_proxy_urls(
         {scheme: daemon_environment.get(f"{scheme.upper()}_PROXY", "") for scheme in ("http", "https")},
         cluster,
         ("http", "https"),
@@ -240,9 +248,11 @@ def test_docker_proxy(host: Host, node: Node, cluster: Cluster) -> None:
 @check(when=lambda cluster: cluster.proxy.configured and bool(cluster.proxy.password))
 def test_password_is_kept(host: Host, cluster: Cluster) -> None:
     """Only the user who needs the proxy's password can read it"""
-    user_files = [f"{home}/{name}" for home in homes(host, cluster) for name in (".wgetrc", ".m2/settings.xml")]
+    user_files = [
+        f"{home}/{name}" for home in list_home_directories(host, cluster) for name in (".wgetrc", ".m2/settings.xml")
+    ]
     proxies = "|".join(re.escape(proxy.host) for proxy in (cluster.proxy.http, cluster.proxy.https) if proxy)
-    paths = " ".join(map(shlex.quote, [*user_files, *OF_ROOT]))
+    paths = " ".join(map(shlex.quote, [*user_files, *ROOT_ONLY_FILES]))
     files_with_proxy = host.run(f"grep -lE '{proxies}' {paths} 2>/dev/null").stdout.splitlines()
 
     modes = {path: host.check_output("stat -c %%a %s", path) for path in files_with_proxy}
@@ -250,12 +260,12 @@ def test_password_is_kept(host: Host, cluster: Cluster) -> None:
     assert not readable, f"others read {', '.join(readable)}"
 
 
-@check(when=tool("maven"))
+@check(when=configures_tool("maven"))
 def test_maven_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """Maven's settings contain the proxy, and it is active"""
-    not_overridden(host, node, cluster, "maven")
+    assert_not_overridden(host, node, cluster, "maven")
 
-    for home in homes(host, cluster):
+    for home in list_home_directories(host, cluster):
         root = xml.etree.ElementTree.fromstring(host.check_output("cat %s", f"{home}/.m2/settings.xml"))
         active_proxies: dict[str, dict[str, str]] = {}
         for proxy in root.iterfind(".//{*}proxies/{*}proxy"):
@@ -269,17 +279,17 @@ def test_maven_proxy(host: Host, node: Node, cluster: Cluster) -> None:
                 endpoint = f"{values.get('host')}:{values.get('port', '8080')}" if values else "no proxy"
                 assert endpoint == f"{declared.host}:{declared.port}", f"{scheme} goes to {endpoint}"
                 login = values.get("username", ""), values.get("password", "")
-                assert login == credentials(cluster), f"{scheme} goes to the proxy with a different login, or none"
+                assert login == get_credentials(cluster), f"{scheme} goes to the proxy with a different login, or none"
 
 
-@check(when=tool("git"))
+@check(when=configures_tool("git"))
 def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """git uses the proxy for http and https"""
-    not_overridden(host, node, cluster, "git")
+    assert_not_overridden(host, node, cluster, "git")
     if not host.exists("git"):
         pytest.skip("git is not installed")
 
-    expected_urls = expected(cluster)
+    expected_urls = get_expected_urls(cluster)
     actual_urls = {
         scheme: host.run(
             "HOME=/root git config --get-urlmatch http.proxy %s", f"{scheme}://outside.invalid/"
@@ -287,10 +297,10 @@ def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
         for scheme in expected_urls
         if scheme != "ftp"
     }
-    compare({**actual_urls, "https": actual_urls.get("https", "")}, cluster, ("http",))
+    assert_proxy_urls({**actual_urls, "https": actual_urls.get("https", "")}, cluster, ("http",))
 
 
-@check(when=tool("git"))
+@check(when=configures_tool("git"))
 def test_git_protocol(host: Host, cluster: Cluster) -> None:
     """git:// uses the proxy, through gitproxy and socat"""
     program = host.file("/usr/bin/gitproxy")
@@ -302,18 +312,18 @@ def test_git_protocol(host: Host, cluster: Cluster) -> None:
     assert "/usr/bin/gitproxy" in configured, "git is not configured to use it"
     if cluster.proxy.username:
         login = host.check_output("cat /etc/gitproxy.auth")
-        assert login == ":".join(credentials(cluster)), "gitproxy has a different login"
+        assert login == ":".join(get_credentials(cluster)), "gitproxy has a different login"
 
 
-@check(when=tool("packages"))
+@check(when=configures_tool("packages"))
 def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """The package manager uses the proxy"""
-    not_overridden(host, node, cluster, "apt")
+    assert_not_overridden(host, node, cluster, "apt")
 
     if host.exists("apt-config"):
         dump = host.check_output("apt-config dump")
         settings = dict(re.findall(r'^Acquire::(https?|ftp)::Proxy "(.*)";$', dump, re.MULTILINE))
-        compare(settings, cluster)
+        assert_proxy_urls(settings, cluster)
     else:
         conf = host.check_output("cat /etc/dnf/dnf.conf 2>/dev/null || cat /etc/yum.conf")
         settings = dict(re.findall(r"^proxy(?:_(\w+))?[ \t]*=[ \t]*(.*?)[ \t]*$", conf, re.MULTILINE))
@@ -321,14 +331,14 @@ def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None
         assert declared
 
         # dnf accepts the credentials either in the proxy's URL, or as separate settings.
-        if settings.get("", "").rstrip("/") == address(cluster, declared):
+        if settings.get("", "").rstrip("/") == format_proxy_url(cluster, declared):
             return
         assert settings.get("", "").rstrip("/") == str(declared).rstrip("/"), "dnf uses a different proxy, or none"
         login = (settings.get("username", ""), settings.get("password", ""))
-        assert login == credentials(cluster), "dnf sends a different name or password to the proxy"
+        assert login == get_credentials(cluster), "dnf sends a different name or password to the proxy"
 
 
-@check(when=tool("sudo"))
+@check(when=configures_tool("sudo"))
 def test_sudo_keeps_proxy(host: Host) -> None:
     """sudo keeps the proxy variables"""
     if not host.exists("sudo"):

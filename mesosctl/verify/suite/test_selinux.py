@@ -17,11 +17,11 @@ TITLE = "SELinux"
 CONFIG, ENFORCE = "/etc/selinux/config", "/sys/fs/selinux/enforce"
 
 
-def managed(cluster: Cluster) -> bool:
+def is_selinux_managed(cluster: Cluster) -> bool:
     return cluster.selinux is not SelinuxMode.UNMANAGED
 
 
-def present_mode(host: Host, cluster: Cluster) -> str:
+def read_mode_or_skip(host: Host, cluster: Cluster) -> str:
     """Return the SELinux mode of the running kernel.
 
     Skips the check on a host whose mode mesosctl does not change: one without SELinux, or one where it is disabled and
@@ -37,10 +37,10 @@ def present_mode(host: Host, cluster: Cluster) -> str:
     return mode
 
 
-@check(when=managed)
+@check(when=is_selinux_managed)
 def test_selinux_now(host: Host, cluster: Cluster) -> None:
     """SELinux is in the declared mode"""
-    mode = present_mode(host, cluster)
+    mode = read_mode_or_skip(host, cluster)
     allowed = {cluster.selinux.value}
     if cluster.selinux is SelinuxMode.DISABLED:
         # A running kernel cannot disable SELinux, so it is permissive until the next boot.
@@ -48,10 +48,10 @@ def test_selinux_now(host: Host, cluster: Cluster) -> None:
     assert mode in allowed, f"it is {mode}"
 
 
-@check(when=managed)
+@check(when=is_selinux_managed)
 def test_selinux_after_a_boot(host: Host, cluster: Cluster) -> None:
     """SELinux will be in the declared mode after a reboot"""
-    present_mode(host, cluster)
+    read_mode_or_skip(host, cluster)
     configured = host.check_output(f"sed -n 's/^SELINUX=//p' {CONFIG}")
     if configured == "disabled" and cluster.origins.omits_selinux:
         pytest.skip("SELinux will be disabled, and the inventory sets no mode")

@@ -14,13 +14,18 @@ from testinfra.host import Host
 
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
-from mesosctl.support.text import bracketed
+from mesosctl.support.text import bracket_ipv6
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.zookeeper import service as zookeeper_service
 from mesosctl.tasks.zookeeper import tls
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
-from mesosctl.verify.services import open_files, running, starts_again, starts_with_host
+from mesosctl.verify.services import (
+    assert_open_files_limit,
+    assert_restarts_on_exit,
+    assert_running,
+    assert_starts_at_boot,
+)
 
 TITLE = "ZooKeeper"
 
@@ -29,7 +34,7 @@ Server = Callable[[Node], Host]
 """The type of the fixture `on`."""
 
 
-def settings(host: Host) -> dict[str, str]:
+def read_zoo_cfg(host: Host) -> dict[str, str]:
     lines = host.check_output("cat %s", CONFIGURATION).splitlines()
     values: dict[str, str] = {}
     for line in lines:
@@ -39,20 +44,20 @@ def settings(host: Host) -> dict[str, str]:
     return values
 
 
-def mode(host: Host, cluster: Cluster) -> str:
+def query_server_mode(host: Host, cluster: Cluster) -> str:
     """Return the server's mode: "leader", "follower" or "standalone", or "" if it is not serving."""
-    answer = host.run(zookeeper_service.srvr(cluster))
+    answer = host.run(zookeeper_service.build_srvr_command(cluster))
     return next((line.removeprefix("Mode: ") for line in answer.stdout.splitlines() if line.startswith("Mode: ")), "")
 
 
-def all_modes(on: Server, cluster: Cluster) -> dict[str, str]:
+def query_all_modes(on: Server, cluster: Cluster) -> dict[str, str]:
     """Return the mode of each ZooKeeper server by host name. It is "" for a server that is unreachable or not
     serving.
     """
     by_host = {}
     for node in cluster.with_role(Role.ZOOKEEPER):
         try:
-            by_host[node.name] = mode(on(node), cluster)
+            by_host[node.name] = query_server_mode(on(node), cluster)
         except TransportError:
             by_host[node.name] = ""
     return by_host
@@ -61,9 +66,9 @@ def all_modes(on: Server, cluster: Cluster) -> dict[str, str]:
 @check(Role.ZOOKEEPER)
 def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     """zoo.cfg lists every member with its ports"""
-    listed = {name: value.partition(";")[0] for name, value in settings(host).items() if name.startswith("server.")}
+    listed = {name: value.partition(";")[0] for name, value in read_zoo_cfg(host).items() if name.startswith("server.")}
     members = cluster.with_role(Role.ZOOKEEPER)
-    expected = {f"server.{node.zookeeper_id}": server_line(node, cluster) for node in members}
+    expected = {f"server.{node.zookeeper_id}": format_server_line(node, cluster) for node in members}
 
     # A standalone server needs no list of members.
     if len(members) == 1 and not listed:
@@ -75,15 +80,17 @@ def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
         assert listed == expected, f"it lists {listed}"
 
 
-def server_line(node: Node, cluster: Cluster) -> str:
+def format_server_line(node: Node, cluster: Cluster) -> str:
     """Return the value of a server's line `server.ID=…` in zoo.cfg."""
-    return f"{bracketed(node.address)}:{cluster.zookeeper.peer_port}:{cluster.zookeeper.election_port}"
+    return f"{bracket_ipv6(node.address)}:{cluster.zookeeper.peer_port}:{cluster.zookeeper.election_port}"
 
 
 @check(Role.ZOOKEEPER)
 def test_zookeeper_directories(host: Host, cluster: Cluster) -> None:
     """zoo.cfg names the data directory, and only ZooKeeper's user can access it"""
-    assert settings(host).get("dataDir") == cluster.zookeeper.data_dir, f"dataDir is {settings(host).get('dataDir')}"
+    assert read_zoo_cfg(host).get("dataDir") == cluster.zookeeper.data_dir, (
+        f"dataDir is {read_zoo_cfg(host).get('dataDir')}"
+    )
     owner, permissions = host.check_output("stat -c '%%U %%a' %s", cluster.zookeeper.data_dir).split()
     assert owner == cluster.zookeeper.user, f"{cluster.zookeeper.data_dir} belongs to {owner}"
     assert int(permissions, 8) & 0o022 == 0, f"{cluster.zookeeper.data_dir} has the mode {permissions}"
@@ -92,7 +99,7 @@ def test_zookeeper_directories(host: Host, cluster: Cluster) -> None:
 @check(Role.ZOOKEEPER)
 def test_zookeeper_purges(host: Host, cluster: Cluster) -> None:
     """Old snapshots are purged as declared"""
-    config, declared = settings(host), cluster.zookeeper.autopurge
+    config, declared = read_zoo_cfg(host), cluster.zookeeper.autopurge
     assert config.get("autopurge.purgeInterval", "0") == str(declared.interval), "the interval is different"
     assert config.get("autopurge.snapRetainCount", "3") == str(declared.retain), (
         "it keeps a different number of snapshots"
@@ -110,37 +117,39 @@ def test_zookeeper_id(host: Host, node: Node, cluster: Cluster) -> None:
     # An inventory that lists hosts by role declares no ids. The id must then be the one that zoo.cfg gives this host.
     assert myid.isdecimal(), f"it is {myid}"
     if len(cluster.with_role(Role.ZOOKEEPER)) > 1:
-        listed = settings(host).get(f"server.{myid}", "").partition(";")[0]
-        assert listed == server_line(node, cluster), f"it is {myid}, which zoo.cfg gives to {listed or 'no server'}"
+        listed = read_zoo_cfg(host).get(f"server.{myid}", "").partition(";")[0]
+        assert listed == format_server_line(node, cluster), (
+            f"it is {myid}, which zoo.cfg gives to {listed or 'no server'}"
+        )
 
 
 @check(Role.ZOOKEEPER)
 def test_zookeeper_starts_with_the_host(host: Host) -> None:
     """ZooKeeper starts with the host"""
-    starts_with_host(host, "zookeeper")
+    assert_starts_at_boot(host, "zookeeper")
 
 
 @check(Role.ZOOKEEPER)
 def test_zookeeper_starts_again(host: Host) -> None:
     """ZooKeeper starts again when its program ends"""
-    starts_again(host, "zookeeper")
+    assert_restarts_on_exit(host, "zookeeper")
 
 
 @check(Role.ZOOKEEPER)
 def test_zookeeper_runs(host: Host, cluster: Cluster) -> None:
     """ZooKeeper runs as its own user, with the declared heap, and may open the declared number of files"""
-    running(host, "zookeeper")
+    assert_running(host, "zookeeper")
     process = host.check_output("ps -ww -o user:32=,args= -p $(pgrep -o -f org.apache.zookeeper.server)").split()
     assert process[0] == cluster.zookeeper.user, f"it runs as {process[0]}"
     heaps = [word for word in process if word.startswith("-Xmx")]
     assert heaps[-1:] == [f"-Xmx{cluster.zookeeper.heap}m"], f"its heap is {heaps[-1] if heaps else 'not set'}"
-    open_files(host, "zookeeper", cluster.limits.nofile)
+    assert_open_files_limit(host, "zookeeper", cluster.limits.nofile)
 
 
 @check(Role.ZOOKEEPER)
 def test_zookeeper_takes_part(host: Host, cluster: Cluster) -> None:
     """The server takes part in the quorum"""
-    server_mode = mode(host, cluster)
+    server_mode = query_server_mode(host, cluster)
     is_only_server = len(cluster.with_role(Role.ZOOKEEPER)) == 1
     assert server_mode in (("standalone", "leader") if is_only_server else ("leader", "follower")), (
         f"it is {server_mode or 'not serving'}"
@@ -148,7 +157,11 @@ def test_zookeeper_takes_part(host: Host, cluster: Cluster) -> None:
 
 
 def skip_if_too_old_for_tls(host: Host, cluster: Cluster) -> None:
-    version = host.run(zookeeper_service.srvr(cluster)).stdout.partition("Zookeeper version: ")[2].partition("-")[0]
+    version = (
+        host.run(zookeeper_service.build_srvr_command(cluster))
+        .stdout.partition("Zookeeper version: ")[2]
+        .partition("-")[0]
+    )
     if tls.is_too_old(version):
         pytest.skip(f"ZooKeeper {version} is too old for TLS")
 
@@ -157,7 +170,7 @@ def skip_if_too_old_for_tls(host: Host, cluster: Cluster) -> None:
 def test_zookeeper_requires_tls(host: Host, cluster: Cluster) -> None:
     """zoo.cfg requires TLS of the other servers"""
     skip_if_too_old_for_tls(host, cluster)
-    config = settings(host)
+    config = read_zoo_cfg(host)
     assert config.get("sslQuorum") == "true", "sslQuorum is off"
     assert config.get("portUnification") != "true", "it accepts plain connections too (portUnification)"
 
@@ -178,7 +191,7 @@ def test_zookeeper_certificate(host: Host, node: Node, cluster: Cluster) -> None
 @check(Role.ZOOKEEPER, once=True, when=lambda cluster: len(cluster.with_role(Role.ZOOKEEPER)) > 1)
 def test_one_zookeeper_leads(on: Server, cluster: Cluster) -> None:
     """One server leads, and all others follow it"""
-    modes = all_modes(on, cluster)
+    modes = query_all_modes(on, cluster)
     summary = ", ".join(
         f"{name} {f'is {server_mode}' if server_mode else 'does not serve'}" for name, server_mode in modes.items()
     )
@@ -188,6 +201,6 @@ def test_one_zookeeper_leads(on: Server, cluster: Cluster) -> None:
 @check(Role.ZOOKEEPER, once=True, when=lambda cluster: len(cluster.with_role(Role.ZOOKEEPER)) > 2)
 def test_quorum_survives_a_loss(on: Server, cluster: Cluster) -> None:
     """The quorum survives the loss of any server"""
-    modes = all_modes(on, cluster)
+    modes = query_all_modes(on, cluster)
     serving = [name for name, server_mode in modes.items() if server_mode in ("leader", "follower")]
     assert len(serving) - 1 > len(modes) // 2, f"{len(serving)} of {len(modes)} serve"

@@ -20,7 +20,7 @@ from tests.unit.agent_bench import task
 def disk(monkeypatch: pytest.MonkeyPatch, *free: int) -> None:
     """How much is free, one look after the other."""
     looks = iter(free)
-    monkeypatch.setattr(DiskSpace, "of", lambda _: DiskSpace(next(looks), 2**30))
+    monkeypatch.setattr(DiskSpace, "measure", lambda _: DiskSpace(next(looks), 2**30))
 
 
 def test_it_is_given_up_bit_by_bit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -328,7 +328,7 @@ def test_the_oldest_entries_go_until_the_disk_has_room(tmp_path: Path, monkeypat
     host.keeper.trash.claim(claimed, "a")
 
     # Each entry takes one inode.
-    monkeypatch.setattr(DiskSpace, "of", lambda _: DiskSpace(2**40, 2**40, 1002 - len(host.trash()), 10000))
+    monkeypatch.setattr(DiskSpace, "measure", lambda _: DiskSpace(2**40, 2**40, 1002 - len(host.trash()), 10000))
     collector = Collector(0.1, lambda: 0.0)
     collector.watch(host.keeper)
     asyncio.run(collector.collect())

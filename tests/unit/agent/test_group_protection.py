@@ -13,13 +13,20 @@ from mesosctl.shared.marathon_model import (
     AppVersionInfo,
     Group,
     app_json,
-    apps,
+    collect_apps,
     parse_app,
     parse_pod,
     put,
-    versioned,
+    stamp_versions,
 )
-from mesosctl.shared.marathon_model.names import DOMAIN, app_names, lost_names, names_of, taken_names, task_name
+from mesosctl.shared.marathon_model.names import (
+    DOMAIN,
+    app_names,
+    find_lost_names,
+    find_taken_names,
+    names_of,
+    task_name,
+)
 from tests.unit.marathon.logins import CONFINED, VOLUME, Run, app, ask, docker, flags, pod, run
 from tests.unit.marathon_api import Api
 
@@ -44,22 +51,22 @@ def test_shortened_names_differ_and_end_with_their_top_group() -> None:
 
 def test_only_an_app_of_an_earlier_release_keeps_the_name_that_was_cut_off() -> None:
     old, new = stored_earlier(f"/staging/{LONG}"), parse_app(app(f"/production/{LONG}"))
-    assert not list(taken_names([(None, new)], [old, new], lambda _: True))
+    assert not list(find_taken_names([(None, new)], [old, new], lambda _: True))
     root = put(Group(version=THEN), old)
     for version, cmd in (("2026-02-01T00:00:00.000Z", "a"), ("2026-03-01T00:00:00.000Z", "b")):
         changed = put(put(root, parse_app(app(old.id, cmd=cmd))), parse_app(app(new.id, cmd=cmd)))
-        root = msgspec.json.decode(msgspec.json.encode(versioned(root, changed, version)), type=Group)
-        assert [CUT in names_of(spec) for spec in apps(root).values()] == [True, False]
-    assert not lost_names(apps(root).values())
-    assert app_json(apps(root)[new.id])["versionInfo"].keys() == {"lastScalingAt", "lastConfigChangeAt"}
+        root = msgspec.json.decode(msgspec.json.encode(stamp_versions(root, changed, version)), type=Group)
+        assert [CUT in names_of(spec) for spec in collect_apps(root).values()] == [True, False]
+    assert not find_lost_names(collect_apps(root).values())
+    assert app_json(collect_apps(root)[new.id])["versionInfo"].keys() == {"lastScalingAt", "lastConfigChangeAt"}
 
 
 def test_no_app_gets_the_name_of_another_groups_task() -> None:
     victim, name = parse_app(app("/b/web")), task_name("/b/web", "task", "agent-S1")
     stored = stored_earlier(f"/a/{name}{'-' * 70}x")
-    assert lost_names([victim, stored]) == {stored.id: {f"{name}.{DOMAIN}": victim.id}}
+    assert find_lost_names([victim, stored]) == {stored.id: {f"{name}.{DOMAIN}": victim.id}}
     new = parse_app(app(f"/s1/{name.removesuffix('-s1')}"))
-    assert [holder for _, _, holder in taken_names([(None, new)], [victim, new], lambda _: True)] == [victim.id]
+    assert [holder for _, _, holder in find_taken_names([(None, new)], [victim, new], lambda _: True)] == [victim.id]
 
 
 def test_deploy_gets_new_vips_only_in_its_groups_and_keeps_those_it_has(run: Run) -> None:

@@ -20,7 +20,7 @@ from mesosctl.ansible.variables import HOST as HOST_VARIABLE
 from mesosctl.inventory.editions import EDITIONS, LATEST
 from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.spec_lists import LISTS
-from mesosctl.inventory.yaml_text import flow
+from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model.host import HOST
 from mesosctl.settings.fields import Key
 from mesosctl.settings.kinds import Boolean, Choice, Either, Integer, ListOf, MapOf, Number
@@ -141,7 +141,7 @@ def _option(path: str, key: Key, listed: list[str]) -> dict[str, Any]:
     if key.required:
         option["required"] = True
     elif not isinstance(key.kind, Section) and key.default not in (None, (), {}):
-        option["default"] = yaml.safe_load(flow(key.default))
+        option["default"] = yaml.safe_load(format_flow(key.default))
 
     # The keys below free names, as in `docker.logins`, are shown by the example.
     if isinstance(key.kind, Section):
@@ -164,7 +164,7 @@ def _description(path: str, key: Key) -> str:
     elif isinstance(key.kind, Integer | Number):
         sentences.append(f"Range: {key.kind.note}.")
     for number, edition in EDITIONS.items():
-        values = (flow(default.value) for default in edition if default.key == path)
+        values = (format_flow(default.value) for default in edition if default.key == path)
         sentences += [f"Default from edition {number} on: `{value}`." for value in values]
     if key.example and not key.kind.secret and not isinstance(key.kind, Boolean):
         sentences.append(f"Example: `{key.example}`.")

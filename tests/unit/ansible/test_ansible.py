@@ -234,13 +234,13 @@ ENSEMBLE = ["z1", "z2", "z3"]
 def test_turns_of_a_play(
     stage: str, looks: list[dict[str, Any]], outside: list[dict[str, Any]], expected: list[tuple[str, bool]]
 ) -> None:
-    from mesosctl.ansible.turns import turns
+    from mesosctl.ansible.turns import plan_turns
 
     group = [] if stage == "agents" else ENSEMBLE if stage == "zookeeper" else ["z1", "z2"]
-    found = [(" ".join(turn["hosts"]), turn["wait"]) for turn in turns(looks, stage, group, outside)]
+    found = [(" ".join(turn["hosts"]), turn["wait"]) for turn in plan_turns(looks, stage, group, outside)]
     assert found == expected
     everybody = [each["host"] for each in looks if each["pending"]]
-    assert turns(looks, stage, group, outside, check=True) == [{"hosts": everybody, "wait": True}]
+    assert plan_turns(looks, stage, group, outside, check=True) == [{"hosts": everybody, "wait": True}]
 
 
 @pytest.mark.needs(needs.ANSIBLE)
@@ -252,26 +252,28 @@ def test_turns_of_a_play(
     ],
 )
 def test_a_restart_that_would_do_harm_ends_the_play(stage: str, looks: list[dict[str, Any]], reason: str) -> None:
-    from mesosctl.ansible.turns import turns
+    from mesosctl.ansible.turns import plan_turns
 
     with pytest.raises(RefusedError, match=reason):
-        turns(looks, stage, ENSEMBLE if stage == "zookeeper" else [])
+        plan_turns(looks, stage, ENSEMBLE if stage == "zookeeper" else [])
 
 
 @pytest.mark.needs(needs.ANSIBLE)
 def test_a_play_ends_the_tasks_of_only_one_agent() -> None:
-    from mesosctl.ansible.turns import turns
+    from mesosctl.ansible.turns import plan_turns
 
     looks = [{"host": name, "member": {"mode": "", "restarts": True, "ends_tasks": True}} for name in ("a1", "a2")]
-    assert turns(looks[:1], "packages") == [{"hosts": ["a1"], "wait": True}]
+    assert plan_turns(looks[:1], "packages") == [{"hosts": ["a1"], "wait": True}]
     with pytest.raises(RefusedError, match="ends tasks on several agents"):
-        turns(looks, "packages")
+        plan_turns(looks, "packages")
 
 
 @pytest.mark.needs(needs.ANSIBLE)
 def test_hosts_without_changes_have_no_turn() -> None:
-    from mesosctl.ansible.turns import turns
+    from mesosctl.ansible.turns import plan_turns
 
     assert (
-        turns([look("a1", pending=False)], "agents") == turns([look("a1", pending=False)], "agents", check=True) == []
+        plan_turns([look("a1", pending=False)], "agents")
+        == plan_turns([look("a1", pending=False)], "agents", check=True)
+        == []
     )

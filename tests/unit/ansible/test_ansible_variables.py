@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.ansible.variables import Declared, as_inventory, declared
+from mesosctl.ansible.variables import Declared, as_inventory, read_declaration
 from mesosctl.errors import InventoryError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
@@ -26,7 +26,7 @@ def _state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def read(settings: object, changes: dict[str, dict[str, Any]] | None = None, host: str = "alpha") -> Declared:
-    return declared(settings, GROUPS, HOSTS | (changes or {}), host, Path("/repository"))
+    return read_declaration(settings, GROUPS, HOSTS | (changes or {}), host, Path("/repository"))
 
 
 def test_hosts_come_from_the_groups() -> None:
@@ -99,6 +99,6 @@ def test_the_advice_for_hosts_without_ids_sets_an_id() -> None:
 def test_the_advice_for_one_host_without_an_id_sets_a_free_one() -> None:
     hosts = HOSTS | {"alpha": {"mesosctl_host": {"zookeeper_id": 1}}}
     with pytest.raises(InventoryError) as caught:
-        declared({}, GROUPS | {"zookeeper": ["alpha", "node_2"]}, hosts, "alpha", Path("/repository"))
+        read_declaration({}, GROUPS | {"zookeeper": ["alpha", "node_2"]}, hosts, "alpha", Path("/repository"))
     assert "mesosctl_host: {zookeeper_id: 2}" in str(caught.value)
     assert "{name: …}" not in str(caught.value)

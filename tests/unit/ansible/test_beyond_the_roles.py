@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from mesosctl.ansible import beyond_the_roles
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inventory.load import read_bytes
 
@@ -33,12 +33,12 @@ marathon: {{flags: {{mesos_authentication_principal: new}}}}
 def test_another_principal_needs_bootstrap_while_apaches_masters_run(distribution, principal, running, is_refused):
     cluster = read_bytes(INVENTORY.format(distribution=distribution).encode(), Path("inventory.yaml")).cluster
     marathon = Configured(flags={"mesos_authentication_principal": principal}, started=True)
-    facts = replace(assumed("debian"), running=frozenset(running), mesos=MesosFacts(marathon=marathon))
+    facts = replace(make_typical_facts("debian"), running=frozenset(running), mesos=MesosFacts(marathon=marathon))
     context = SimpleNamespace(cluster=cluster, facts={"h1": facts}, limit=SimpleNamespace(hosts=cluster.hosts))
 
     survey = SimpleNamespace(cluster=cluster, all_facts=context.facts, facts=context.facts, changes_members=False)
 
-    refusals = beyond_the_roles.refusals(context, survey)
+    refusals = beyond_the_roles.find_refusals(context, survey)
 
     assert [(refusal.id, "mesosctl bootstrap" in refusal.fix) for refusal in refusals] == [
         ("needs-bootstrap", True)

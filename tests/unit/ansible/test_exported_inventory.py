@@ -10,12 +10,12 @@ import pytest
 import yaml
 
 from mesosctl.ansible import portable
-from mesosctl.ansible.variables import Exported, as_inventory, declared
+from mesosctl.ansible.variables import Exported, as_inventory, read_declaration
 from mesosctl.errors import InventoryError, RefusedError
 from mesosctl.inventory.exported import require_lost_hosts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
-from mesosctl.settings.references import masks
+from mesosctl.settings.references import list_secret_texts
 
 GROUPS = {"zookeeper": ["alpha"], "mesos_master": ["alpha"], "mesos_agent": ["beta"], "monitoring": ["alpha"]}
 SECRET = "s3cret-0f-the-v4ult"
@@ -62,7 +62,7 @@ def load(exported: Exported) -> Cluster:
 )
 def test_the_roles_and_the_file_have_ansibles_login(variables: dict[str, Any], expected: dict[str, Any]) -> None:
     exported = export({}, hosts(variables))
-    of_roles = declared({}, GROUPS, hosts(variables), "alpha", Path.cwd(), configured=OPS).cluster
+    of_roles = read_declaration({}, GROUPS, hosts(variables), "alpha", Path.cwd(), configured=OPS).cluster
 
     assert exported.warnings == ()
     for cluster in (load(exported), of_roles):
@@ -105,7 +105,7 @@ def test_equal_sudo_passwords_share_a_variable(of_beta: str, names: list[str]) -
     exported = export({}, hosts({"ansible_become_password": SECRET}, {"ansible_become_pass": of_beta}))
 
     assert SECRET not in exported.text
-    assert portable.variables_in(exported.text) == names
+    assert portable.list_secret_variables(exported.text) == names
     assert all(host.ssh.sudo_password for host in load(exported).hosts)
 
 
@@ -125,10 +125,10 @@ def test_equal_sudo_passwords_share_a_variable(of_beta: str, names: list[str]) -
 def test_secrets_become_references(settings: object, name: str, value: str, monkeypatch: pytest.MonkeyPatch) -> None:
     exported = export(settings, hosts())
     assert SECRET not in exported.text
-    assert portable.variables_in(exported.text) == [f"MESOSCTL_{name}"]
+    assert portable.list_secret_variables(exported.text) == [f"MESOSCTL_{name}"]
 
     monkeypatch.setenv(f"MESOSCTL_{name}", value)
-    assert value in masks(load(exported))
+    assert value in list_secret_texts(load(exported))
 
 
 def test_invalid_settings_are_not_exported() -> None:

@@ -17,7 +17,7 @@ from mesosctl.ansible.components import Part
 from mesosctl.ansible.memory import RunMemory
 from mesosctl.ansible.variables import SETTINGS
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import assumed, record
+from mesosctl.facts import make_typical_facts, record
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inventory import exported
 from mesosctl.inventory.load import load_inventory
@@ -35,14 +35,16 @@ from tests.unit.refusing_checks import DANGER
 __all__ = ["hosts", "master", "playbook"]  # fixtures
 
 LISTS = "masters: [192.0.2.1]\nslaves: [192.0.2.2, 192.0.2.3]\n"
-OLD_SYSTEM = replace(assumed("redhat"), os_version="8.10")
-WITH_VOLUME = replace(assumed("debian"), mesos=MesosFacts(volume_paths=("/var/lib/mesos/agent/volumes/roles/a/b",)))
+OLD_SYSTEM = replace(make_typical_facts("redhat"), os_version="8.10")
+WITH_VOLUME = replace(
+    make_typical_facts("debian"), mesos=MesosFacts(volume_paths=("/var/lib/mesos/agent/volumes/roles/a/b",))
+)
 
 OTHER_REFUSALS = (
-    "mesosctl.tasks.safety_checks.identity.refusals",
+    "mesosctl.tasks.safety_checks.identity.find_refusals",
     "mesosctl.operations.membership.find_refusals",
-    "mesosctl.operations.agents.agent_changes.refusals",
-    "mesosctl.ansible.beyond_the_roles.refusals",
+    "mesosctl.operations.agents.agent_changes.find_agent_refusals",
+    "mesosctl.ansible.beyond_the_roles.find_refusals",
 )
 """What the gate asks beside the table of safety checks."""
 
@@ -60,7 +62,9 @@ def assert_is_refused(run, role, hosts):
     ("check", "role", "limit"),
     [
         pytest.param(check, role, limit, id=f"{check.name}-{role}-{limit}")
-        for check, role, limit in zip(safety_checks.of_bootstrap(), cycle(first_tasks()), cycle([(), ("m1", "a1")]))
+        for check, role, limit in zip(
+            safety_checks.list_bootstrap_checks(), cycle(first_tasks()), cycle([(), ("m1", "a1")])
+        )
     ],
 )
 def test_nothing_is_written_if_a_check_refuses_whichever_role_comes_first(
@@ -71,7 +75,7 @@ def test_nothing_is_written_if_a_check_refuses_whichever_role_comes_first(
 
 
 def test_there_are_enough_checks_to_try_every_role():
-    assert len(safety_checks.of_bootstrap()) >= len(first_tasks())
+    assert len(safety_checks.list_bootstrap_checks()) >= len(first_tasks())
 
 
 @pytest.mark.parametrize("refusals", OTHER_REFUSALS)
@@ -83,7 +87,7 @@ def test_the_other_refusals_of_the_runner_end_a_playbook_too(refusals, check_mod
 
 def test_a_change_of_zookeeper_is_judged_as_one_step(playbook, monkeypatch):
     answers = iter([[], [DANGER]])  # the runner asks about the first of several steps
-    monkeypatch.setattr(zookeeper_members, "refusals", lambda *_: next(answers))
+    monkeypatch.setattr(zookeeper_members, "find_refusals", lambda *_: next(answers))
     with pytest.raises(MesosctlError, match="make this change with `mesosctl bootstrap`"):
         playbook().task("m1", ["limits"])
 
@@ -104,19 +108,21 @@ def test_a_playbook_keeps_the_block_of_a_lost_host_that_its_variables_lack(lost,
     settings = Path(SETTINGS)
     settings.write_text(INVENTORY.read_text())
     monkeypatch.setattr("tests.unit.ansible.playbook_runs.INVENTORY", settings)
-    unit, _ = lost_hosts.resources(replace(cluster(), lost_hosts=(lost,)), cluster().hosts[0], assumed("debian"))
+    unit, _ = lost_hosts.resources(
+        replace(cluster(), lost_hosts=(lost,)), cluster().hosts[0], make_typical_facts("debian")
+    )
     printed = Mock(all=lambda key: [unit.content] if key == "lost_hosts" else [], first=lambda key: "")
-    hosts["m2"].facts = replace(assumed("debian"), record=record.read(printed))
+    hosts["m2"].facts = replace(make_typical_facts("debian"), record=record.read(printed))
 
     with pytest.raises(MesosctlError, match="mesosctl_accept=lost-hosts") as refusal:
         playbook().task("m1", ["lost_hosts"])
     assert hosts.written == []
 
-    playbook(accepted=["lost-hosts"]).gate.admission()
+    playbook(accepted=["lost-hosts"]).gate.get_admission()
 
     advised = re.search("`(lost_hosts: .*?)`", str(refusal.value))[1]
     settings.write_text(f"{settings.read_text()}{advised}\n")
-    assert playbook().gate.admission().cluster.lost_hosts == (lost,)
+    assert playbook().gate.get_admission().cluster.lost_hosts == (lost,)
 
 
 def test_all_hosts_are_surveyed_once_for_all_tasks(playbook, hosts):
@@ -156,7 +162,7 @@ def test_a_playbook_says_which_hosts_join_an_installed_cluster(playbook):
     first.task("m1", ["identity"])
     INVENTORY.write_text(INVENTORY.read_text().replace("a1: {address: 10.0.0.4", "a2: {address: 10.0.0.5"))
     second = playbook(check=True)
-    second.gate.admission()
+    second.gate.get_admission()
 
     joining = [warning for warning in (*first.warnings, *second.warnings) if "will join" in warning]
     assert joining == ["a2 will join the cluster demo"]
@@ -177,7 +183,7 @@ def test_trusting_the_hosts_after_a_playbook_needs_no_new_revision(playbook, cli
     cli("hosts trust --yes")
 
     assert all(host.host_keys for host in cluster().hosts)
-    assert playbook().gate.admission().next_record == first.gate.admission().next_record
+    assert playbook().gate.get_admission().next_record == first.gate.get_admission().next_record
 
 
 @pytest.mark.parametrize(("installed", "former"), [({"mesos-agent"}, ["a1"]), (set(), [])])
@@ -185,15 +191,15 @@ def test_a_host_that_has_left_is_cleaned_up_only_while_it_has_our_services(insta
     playbook().task("m1", ["identity"])
     INVENTORY.write_text(INVENTORY.read_text().replace("a1: {address: 10.0.0.4", "a2: {address: 10.0.0.5"))
     playbook().task("m1", ["identity"])
-    hosts["a1"].facts = replace(assumed("debian"), mesos=MesosFacts(installed=frozenset(installed)))
+    hosts["a1"].facts = replace(make_typical_facts("debian"), mesos=MesosFacts(installed=frozenset(installed)))
 
-    assert list(playbook().gate.admission().former) == former
-    assert not playbook(limit=["m1"]).gate.admission().former
+    assert list(playbook().gate.get_admission().former) == former
+    assert not playbook(limit=["m1"]).gate.get_admission().former
 
 
 def test_servers_with_different_settings_get_the_same_record(playbook, hosts):
     runs = {"m1": playbook(), "m2": playbook()}
-    assert len({run.gate.admission().next_record.id for run in runs.values()}) == 2
+    assert len({run.gate.get_admission().next_record.id for run in runs.values()}) == 2
 
     for name, run in runs.items():
         run.task(name, ["identity"])
@@ -204,7 +210,7 @@ def test_servers_with_different_settings_get_the_same_record(playbook, hosts):
 @pytest.mark.parametrize(("refusing", "starts"), [(["m2"], False), ([], True)])
 def test_a_new_agent_is_not_started_while_a_master_would_refuse_it(refusing, starts, playbook, hosts, monkeypatch):
     INVENTORY.write_text(f"{INVENTORY.read_text()}secure: true\n")
-    monkeypatch.setattr(masters, "refusing", lambda context, agent: refusing)
+    monkeypatch.setattr(masters, "find_masters_without_login", lambda context, agent: refusing)
     run = playbook(limit=["a1"])
 
     run.task("a1", ["mesos_agent_service"], Part(start=True))
@@ -226,7 +232,7 @@ def test_a_new_agent_is_not_started_while_a_master_would_refuse_it(refusing, sta
 )
 def test_a_handler_requests_the_restart_of_its_service_in_the_order_of_its_stage(role, host, service, playbook, hosts):
     [handler] = yaml.safe_load((ROLES / role / "handlers/main.yml").read_text())
-    names, stage = handler["vars"]["common_chapters"], tasks.stage(handler["vars"]["common_stage"])
+    names, stage = handler["vars"]["common_chapters"], tasks.get_stage(handler["vars"]["common_stage"])
 
     playbook().task(host, names, Part(shared=handler["vars"].get("common_shared"), requests_restart=True))
 
@@ -263,12 +269,12 @@ def test_a_default_that_one_host_cannot_have_is_left_out_only_there(playbook, ho
 
 
 @pytest.mark.parametrize("check_mode", [False, True])
-@pytest.mark.parametrize(("other_agent", "edition"), [(assumed("debian"), 2), (WITH_VOLUME, 1)])
+@pytest.mark.parametrize(("other_agent", "edition"), [(make_typical_facts("debian"), 2), (WITH_VOLUME, 1)])
 def test_all_hosts_decide_on_the_edition_even_with_a_limit(other_agent, edition, check_mode, playbook, hosts):
     INVENTORY.write_text(LISTS)
     hosts["192.0.2.3"].facts = other_agent
 
-    admission = playbook(limit=["192.0.2.1"], check=check_mode).gate.admission()
+    admission = playbook(limit=["192.0.2.1"], check=check_mode).gate.get_admission()
 
     assert admission.cluster.defaults == edition
     assert ("defaults: 2" in INVENTORY.read_text()) is (edition == 2 and not check_mode)

@@ -86,7 +86,7 @@ def test_a_setting_that_changes_a_roles_resources_is_shown_by_it(
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path))
     cluster = cluster_of(DOCUMENT, tmp_path)
     assert cluster
-    vault.keep(cluster)
+    vault.store_vault(cluster)
     components = {role: components_of(role) for role in NAMES}
     usual = resources_by_role(cluster, components)
 

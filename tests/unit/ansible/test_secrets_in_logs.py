@@ -92,7 +92,7 @@ def test_the_search_knows_a_clusters_secrets_from_its_certificates(
     cluster = read_bytes(b"{name: c, masters: [192.0.2.1], agents: [192.0.2.2], secure: true}", tmp_path / "i").cluster
     assert cluster
     assert cluster.vault
-    vault.keep(cluster)
+    vault.store_vault(cluster)
     secrets = leaks.secrets_of(cluster.state_dir)
 
     for certified in cluster.vault.hosts.values():

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from mesosctl.clients.answers import QueueAnswer, ShownSpec
-from mesosctl.clients.state import AppState, states
+from mesosctl.clients.state import AppState, build_states
 from mesosctl.shared.marathon_model.answers.status import AppAnswer
 
 BEGUN = "2026-01-31T12:00:00.000Z"
@@ -74,7 +74,7 @@ def queued(items: Any) -> list[QueueAnswer]:
 
 
 def state(shown: Json, item: Json | None = None) -> AppState:
-    return states([answered(shown)], queued([item] if item else []))["/web"]
+    return build_states([answered(shown)], queued([item] if item else []))["/web"]
 
 
 class Clock:

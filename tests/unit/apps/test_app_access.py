@@ -5,9 +5,9 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from mesosctl.cli.output.app_access import access_lines, warning_lines
+from mesosctl.cli.output.app_access import format_access, format_access_warnings
 from mesosctl.clients.answers import RouteAnswer, RoutesAnswer
-from mesosctl.inspection.apps.access import AppAccess, access_of
+from mesosctl.inspection.apps.access import AppAccess, fetch_app_access
 from mesosctl.inventory.load import read_bytes
 from mesosctl.operations.apps.events import AppReport, Reached
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
@@ -20,19 +20,19 @@ def access_before_0_4(settings, folder, *hosts):
     cluster = read_bytes(text.encode(), folder / "inventory.yaml").cluster
     routes = RoutesAnswer(routes=(RouteAnswer(port=10001, mode="http", groups=("external",), hosts=hosts),))
     marathon = SimpleNamespace(url="", overview=lambda id: None, routes=lambda id: routes, request=Stored().request)
-    return cluster, access_of(marathon, cluster, "/web")
+    return cluster, fetch_app_access(marathon, cluster, "/web")
 
 
 def test_an_older_marathons_urls_are_unconfirmed_and_can_be_tried_without_dns(tmp_path):
     settings = '{domains: ["*.example"], https_port: 8443}'
     cluster, access = access_before_0_4(settings, tmp_path, "a.shop.example", "shop.example")
-    assert list(access_lines(access)) == [
+    assert list(format_access(access)) == [
         "URL: https://a.shop.example:8443/ (not confirmed)",
         "URL: https://shop.example:8443/ (not confirmed)",
         "URL: http://h2:10001 (not confirmed)",
         f"try it without DNS: curl --cacert {cluster.state_dir}/ca.pem --connect-to ::h2:8443 https://shop.example:8443/",
     ]
-    assert len(warning_lines(access)) == 1
+    assert len(format_access_warnings(access)) == 1
 
 
 def test_the_clusters_authority_is_not_offered_for_a_name_that_acme_certifies(tmp_path):
@@ -52,5 +52,5 @@ def test_the_clusters_authority_is_not_offered_for_a_name_that_acme_certifies(tm
 def test_only_an_app_that_is_known_to_be_served_gets_a_tick(state, required, is_printed, warns, works):
     url = msgspec.convert({"url": "https://web/", "portIndex": 0, "state": state, "required": required}, AppUrl)
     access = AppAccess(urls=(url,))
-    assert (bool(list(access_lines(access))), bool(warning_lines(access))) == (is_printed, warns)
+    assert (bool(list(format_access(access))), bool(format_access_warnings(access))) == (is_printed, warns)
     assert AppReport(id="/web", reached=Reached.DEPLOYED, access=access).works is works

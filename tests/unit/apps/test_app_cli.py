@@ -12,7 +12,7 @@ from click.testing import CliRunner
 from mesosctl.cli import connection, root
 from mesosctl.cli.app.list import list_
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.settings.references import secret
+from mesosctl.settings.references import read_secret_reference
 from tests.unit.app_server import serving
 from tests.unit.apps.answers import app, task
 from tests.unit.cli.command_line import HEAVY, imported_by, run
@@ -104,18 +104,18 @@ class TestSecret:
     def test_references(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setenv("PASSWORD", "p")
         (tmp_path / "password").write_text("q\n")
-        assert secret("env:PASSWORD").reveal() == "p"
-        assert secret(f"file:{tmp_path / 'password'}").reveal() == "q"
+        assert read_secret_reference("env:PASSWORD").reveal() == "p"
+        assert read_secret_reference(f"file:{tmp_path / 'password'}").reveal() == "q"
 
     @pytest.mark.parametrize("reference", ["plain", "env:", "file:", "env:NO_SUCH_VARIABLE", "file:/no/such/file"])
     def test_what_is_none(self, reference: str) -> None:
         with pytest.raises(UsageError):
-            secret(reference)
+            read_secret_reference(reference)
 
     def test_more_than_a_line(self, tmp_path: Path) -> None:
         (tmp_path / "password").write_text("q\nr\n")
         with pytest.raises(UsageError, match="one line"):
-            secret(f"file:{tmp_path / 'password'}")
+            read_secret_reference(f"file:{tmp_path / 'password'}")
 
 
 @pytest.mark.parametrize(("state", "instances"), [("TASK_RUNNING", "1/1"), ("TASK_UNREACHABLE", "0/1")])

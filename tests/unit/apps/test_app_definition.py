@@ -12,11 +12,11 @@ import pytest
 from click.testing import CliRunner
 
 from mesosctl.cli.local.example import example
-from mesosctl.definitions.documents import documents
-from mesosctl.definitions.edit import changed, completed, is_assignment
-from mesosctl.definitions.files import load, named, of_command, read
+from mesosctl.definitions.documents import parse_documents
+from mesosctl.definitions.edit import collect_changed_fields, is_assignment, merge_changes
+from mesosctl.definitions.files import assign_id, define_command_app, load, read
 from mesosctl.errors import UsageError
-from mesosctl.inspection.apps.diff import diff, differences
+from mesosctl.inspection.apps.diff import diff_update, list_differences
 from mesosctl.shared.marathon_model import app_json, parse_app
 
 GUIDE: dict[str, Any] = json.loads((Path(__file__).parents[3] / "examples/nginx.json").read_text())
@@ -64,7 +64,7 @@ class TestRead:
         ],
     )
     def test_forms(self, text: str, ids: list[str], tmp_path: Path) -> None:
-        assert [named(found, None).id for found in read(write(tmp_path, text))] == ids
+        assert [assign_id(found, None).id for found in read(write(tmp_path, text))] == ids
 
     @pytest.mark.parametrize(
         ("text", "said"),
@@ -86,14 +86,14 @@ class TestRead:
     def test_mistakes_have_a_place(self, text: str, said: str, tmp_path: Path) -> None:
         path = write(tmp_path, text, "app.json" if text.startswith(("{", "/")) else "app.yaml")
         with pytest.raises(UsageError) as raised:
-            [named(found, None) for found in read(path)]
+            [assign_id(found, None) for found in read(path)]
         assert path in str(raised.value)
         assert said in str(raised.value)
 
     def test_standard_input_and_another_id(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(b"id: a\nlabels: {since: 2026-01-31}\n")))
         (found,) = read("-")
-        assert named(found, "b/c").body == {"id": "/b/c", "labels": {"since": "2026-01-31"}}
+        assert assign_id(found, "b/c").body == {"id": "/b/c", "labels": {"since": "2026-01-31"}}
 
     @pytest.mark.parametrize(
         ("name", "text"),
@@ -142,7 +142,7 @@ class TestRead:
         text = "id: g\napps: [{id: a}, {id: /g/b}]\ngroups: [{id: h, apps: [{id: ../c}, {id: d}]}]\n"
         (found,) = read(write(tmp_path, text))
         assert found.is_group
-        assert named(found, None).app_ids == ("/g/a", "/g/b", "/g/c", "/g/h/d")
+        assert assign_id(found, None).app_ids == ("/g/a", "/g/b", "/g/c", "/g/h/d")
 
 
 HOST = {"id": "/host", "cmd": "x", "ports": [0]}
@@ -152,7 +152,7 @@ class TestDifferences:
     @pytest.mark.parametrize("definition", [GUIDE, CHECKED, {"id": "/a", "cmd": "x", "constraints": []}])
     def test_nothing_differs_from_what_it_became(self, definition: dict[str, Any]) -> None:
         definition = {name: value for name, value in definition.items() if value is not None}
-        assert differences(definition, shown(definition)) == []
+        assert list_differences(definition, shown(definition)) == []
 
     @pytest.mark.parametrize(
         ("field", "value"),
@@ -167,19 +167,21 @@ class TestDifferences:
         ],
     )
     def test_what_differs_is_named(self, field: str, value: Any) -> None:
-        assert [each.field for each in differences({**GUIDE, field: value}, shown(GUIDE))] == [field]
+        assert [each.field for each in list_differences({**GUIDE, field: value}, shown(GUIDE))] == [field]
 
     def test_what_the_network_decides_is_no_difference(self) -> None:
         """`requirePorts` is for host networking; on others Marathon resets it."""
-        assert [each.field for each in differences({**HOST, "requirePorts": True}, shown(HOST))] == ["requirePorts"]
-        assert differences({**GUIDE, "requirePorts": True}, shown(GUIDE)) == []
+        assert [each.field for each in list_differences({**HOST, "requirePorts": True}, shown(HOST))] == [
+            "requirePorts"
+        ]
+        assert list_differences({**GUIDE, "requirePorts": True}, shown(GUIDE)) == []
 
     def test_defaults_are_those_of_marathon(self) -> None:
         """In its own field each: a timeout of 20 s is the default of a health check, but not of a readiness check."""
         before = {**HOST, "healthChecks": [{"protocol": "TCP"}], "readinessChecks": [{"portName": "default"}]}
         health, readiness = {"protocol": "TCP", "timeoutSeconds": 20}, {"portName": "default", "timeoutSeconds": 20}
-        assert differences({"healthChecks": [health]}, shown(before)) == []
-        assert [each.field for each in differences({"readinessChecks": [readiness]}, shown(before))] == [
+        assert list_differences({"healthChecks": [health]}, shown(before)) == []
+        assert [each.field for each in list_differences({"readinessChecks": [readiness]}, shown(before))] == [
             "readinessChecks"
         ]
 
@@ -192,7 +194,7 @@ class TestDifferences:
             "container": {"portMappings": [{"servicePort": 10001}]},
         }
         definition = {"networks": [{"mode": "container"}], "container": {"portMappings": [{}]}}
-        assert differences(definition, shown(before)) == []
+        assert list_differences(definition, shown(before)) == []
 
     @pytest.mark.parametrize(
         ("now", "then"),
@@ -204,24 +206,24 @@ class TestDifferences:
     )
     def test_fields_of_later_marathons(self, now: dict[str, Any], then: dict[str, Any]) -> None:
         app = {**shown(HOST), **now}
-        assert differences(now, app) == []
-        assert [each.field for each in differences(then, app)] == list(now)
+        assert list_differences(now, app) == []
+        assert [each.field for each in list_differences(then, app)] == list(now)
 
     def test_fields_that_marathon_does_not_store_are_no_difference(self) -> None:
         extras = {"role": "marathon", "_why": "x", "storeUrls": [], "upgradeStrategy": {"_why": "x"}}
-        assert differences({**HOST, **extras}, shown(HOST)) == []
+        assert list_differences({**HOST, **extras}, shown(HOST)) == []
 
     def test_within_a_container(self) -> None:
         other = json.loads(json.dumps(GUIDE))
         other["container"]["docker"]["image"] = "nginx:2"
-        assert [each.field for each in differences(other, shown(GUIDE))] == ["container"]
+        assert [each.field for each in list_differences(other, shown(GUIDE))] == ["container"]
         other = json.loads(json.dumps(GUIDE))
         other["container"]["docker"]["network"] = "HOST"
-        assert "networks" in [each.field for each in differences(other, shown(GUIDE))]
+        assert "networks" in [each.field for each in list_differences(other, shown(GUIDE))]
 
     def test_what_was_taken_out_of_a_field(self) -> None:
         before = {**GUIDE, "env": {"A": "b", "C": "d"}}
-        assert [each.field for each in differences({**GUIDE, "env": {"A": "b"}}, shown(before))] == ["env"]
+        assert [each.field for each in list_differences({**GUIDE, "env": {"A": "b"}}, shown(before))] == ["env"]
 
 
 class TestEdit:
@@ -267,41 +269,43 @@ class TestEdit:
             "version": "v",
         }
         kept = json.loads(json.dumps(app))
-        assert changed(app, None, [word]) == sent
+        assert collect_changed_fields(app, None, [word]) == sent
         assert app == kept
 
     @pytest.mark.parametrize("word", ["healthChecks.1.path=/", "healthChecks.x.path=/", "cmd.x=1", "id=b", "version=1"])
     def test_fields_that_are_none(self, word: str) -> None:
         with pytest.raises(UsageError):
-            changed({"id": "/a", "cmd": "x", "healthChecks": [{}]}, None, [word])
+            collect_changed_fields({"id": "/a", "cmd": "x", "healthChecks": [{}]}, None, [word])
 
     def test_a_definition_and_fields(self, tmp_path: Path) -> None:
         path = write(tmp_path, "id: a\ncpus: 1\nversion: old\nenv: {B: c}\n")
-        sent = changed({"id": "/a", "env": {"A": "b"}}, path, ["env.D=e"])
+        sent = collect_changed_fields({"id": "/a", "env": {"A": "b"}}, path, ["env.D=e"])
         assert sent == {"cpus": 1, "env": {"B": "c", "D": "e"}}
 
     @pytest.mark.parametrize("text", ["id: b\ncpus: 1\n", "id: a\n---\nid: c\n", "apps: []\n"])
     def test_a_definition_of_something_else(self, text: str, tmp_path: Path) -> None:
         with pytest.raises(UsageError):
-            changed({"id": "/a"}, write(tmp_path, text), [])
+            collect_changed_fields({"id": "/a"}, write(tmp_path, text), [])
 
     def test_a_diff(self) -> None:
         app = {**shown(GUIDE), "tasks": [], "tasksRunning": 1}
-        lines = diff(app, {"instances": 3, "cpus": 0.1}, whole=False)
+        lines = diff_update(app, {"instances": 3, "cpus": 0.1}, whole=False)
         assert [line for line in lines[2:] if line[0] in "+-"] == ["-instances: 1", "+instances: 3"]
-        assert diff(app, GUIDE, whole=False) == []
+        assert diff_update(app, GUIDE, whole=False) == []
 
     def test_a_removed_field_takes_the_whole_definition(self) -> None:
         app = {**shown({**HOST, "user": "root"}), "tasks": [], "version": "v"}
-        changes = changed(app, None, ["user-", "instances=2"])
-        assert diff(app, changes, whole=False)[2:] != diff(app, completed(app, changes), whole=True)[2:]
-        lines = diff(app, completed(app, changes), whole=True)
+        changes = collect_changed_fields(app, None, ["user-", "instances=2"])
+        assert (
+            diff_update(app, changes, whole=False)[2:] != diff_update(app, merge_changes(app, changes), whole=True)[2:]
+        )
+        lines = diff_update(app, merge_changes(app, changes), whole=True)
         assert [line for line in lines[2:] if line[0] in "+-"] == ["-instances: 1", "+instances: 2", "-user: root"]
 
     def test_a_diff_of_the_whole(self) -> None:
         app = shown({**GUIDE, "env": {"A": "b"}, "labels": {}})
-        assert "-env:" in diff(app, GUIDE, whole=True)
-        assert not diff(app, GUIDE, whole=False)
+        assert "-env:" in diff_update(app, GUIDE, whole=True)
+        assert not diff_update(app, GUIDE, whole=False)
 
 
 @pytest.mark.parametrize("name", ["hello", "web", "nginx"])
@@ -311,14 +315,19 @@ def test_examples_are_definitions(name: str) -> None:
 
 
 def test_a_command_is_an_app_without_a_definition() -> None:
-    assert named(of_command("date", None), "/now").body == {"id": "/now", "cmd": "date", "cpus": 0.1, "mem": 64}
-    assert of_command(None, "nginx").body["container"] == {"type": "DOCKER", "docker": {"image": "nginx"}}
+    assert assign_id(define_command_app("date", None), "/now").body == {
+        "id": "/now",
+        "cmd": "date",
+        "cpus": 0.1,
+        "mem": 64,
+    }
+    assert define_command_app(None, "nginx").body["container"] == {"type": "DOCKER", "docker": {"image": "nginx"}}
 
 
 def test_an_exported_group_is_run_as_written_and_not_as_its_version_was(tmp_path):
     [found] = read(write(tmp_path, '{"id": "/g", "version": "2026-01-01T00:00:00.000Z", "apps": []}'))
-    assert named(found, None).body == {"id": "/g", "apps": []}
+    assert assign_id(found, None).body == {"id": "/g", "apps": []}
 
 
 def test_yaml_in_flow_style_needs_no_file_name() -> None:
-    assert documents("{id: web, env: {PORT: 80}}", "standard input") == [{"id": "web", "env": {"PORT": "80"}}]
+    assert parse_documents("{id: web, env: {PORT: 80}}", "standard input") == [{"id": "web", "env": {"PORT": "80"}}]

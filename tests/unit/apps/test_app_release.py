@@ -13,16 +13,16 @@ from typing import Any
 import pytest
 
 import mesosctl.cli
-from mesosctl.cli.questions import about
+from mesosctl.cli.questions import add_cluster_name
 from mesosctl.clients import specs
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.clients.state import states
-from mesosctl.definitions.files import Definition, files_in
+from mesosctl.clients.state import build_states
+from mesosctl.definitions.files import Definition, expand_folders
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
 from mesosctl.inspection.apps.access import AppAccess
 from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
-from mesosctl.inspection.apps.diff import contrast, diff
+from mesosctl.inspection.apps.diff import diff_update, format_contrast
 from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
 from mesosctl.inspection.apps.kept_volumes import with_volumes_of_rollbacks
@@ -30,7 +30,7 @@ from mesosctl.inspection.apps.logs import TaskLogs
 from mesosctl.inspection.apps.lookup import find
 from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.operations.apps import tracking
-from mesosctl.operations.apps.admission import data_risks
+from mesosctl.operations.apps.admission import list_data_risks
 from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan
 from mesosctl.operations.apps.tracking import WaitOptions
 from mesosctl.shared.marathon_model import App, app_json, parse_app, same_config, update_app
@@ -89,7 +89,7 @@ class TestPlan:
 
     @pytest.mark.parametrize(("stated", "instances"), [({}, 1), ({"instances": 3}, 3), ({"instances": 0}, 0)])
     def test_what_a_rollback_has_suspended_resumes_and_loses_its_mark(self, stated: Json, instances: int) -> None:
-        suspended = specs.suspended_by_rollback(shown())
+        suspended = specs.suspend_for_rollback(shown())
         (change,) = planned(Stored(suspended), {"id": "/web", "cmd": "serve", **stated}).released
         assert (change.after["instances"], specs.labels_of(change.after)) == (instances, {})
 
@@ -100,7 +100,7 @@ class TestPlan:
         assert not planned(Stored(shown(instances=0)), {"id": "/web", "cmd": "serve", "instances": 0}).warnings
 
     def test_the_mark_of_an_app_that_was_resumed_by_hand_restarts_nothing(self) -> None:
-        resumed = specs.suspended_by_rollback(shown()) | {"instances": 2}
+        resumed = specs.suspend_for_rollback(shown()) | {"instances": 2}
         assert not planned(Stored(resumed), {"id": "/web", "cmd": "serve"}).pending
 
     def test_every_invalid_definition_is_named(self) -> None:
@@ -118,8 +118,8 @@ class TestPlan:
 
     def test_pruning_stays_within_its_groups(self) -> None:
         marathon = Stored(*map(shown, ("/shop/web", "/shop/deep/old", "/shopping")))
-        assert planned(marathon, shown("/shop/web")).of_kind("destroy") == []
-        pruned = planned(marathon, shown("/shop/web"), prunes=True, pruned_groups=["/shop"]).of_kind("destroy")
+        assert planned(marathon, shown("/shop/web")).select_changes("destroy") == []
+        pruned = planned(marathon, shown("/shop/web"), prunes=True, pruned_groups=["/shop"]).select_changes("destroy")
         assert [change.id for change in pruned] == ["/shop/deep/old"]
 
     @pytest.mark.parametrize(("body", "groups"), [(shown(), []), ({"id": "/", "apps": []}, []), (shown(), ["shop"])])
@@ -131,7 +131,7 @@ class TestPlan:
         for name in ("b.yaml", "a/c.json", "README.md", ".github/ci.yml"):
             (tmp_path / name).parent.mkdir(exist_ok=True)
             (tmp_path / name).touch()
-        assert list(files_in([str(tmp_path), "-"])) == [f"{tmp_path}/a/c.json", f"{tmp_path}/b.yaml", "-"]
+        assert list(expand_folders([str(tmp_path), "-"])) == [f"{tmp_path}/a/c.json", f"{tmp_path}/b.yaml", "-"]
 
 
 def seconds_until_failure(*scenes: Json, queue: tuple[Json, ...] = (), check: Json | None = None) -> float | None:
@@ -140,7 +140,7 @@ def seconds_until_failure(*scenes: Json, queue: tuple[Json, ...] = (), check: Js
     judge, start = Judgement({"/web": {"healthChecks": [check or {}]}}, 15, clock=clock), clock.now
     for scene in (*scenes, *[scenes[-1]] * 300):
         try:
-            judge.check(Snapshot(states([answered(scene)], queued(queue)), begun=BEGUN))
+            judge.check(Snapshot(build_states([answered(scene)], queued(queue)), begun=BEGUN))
         except ReleaseFailed:
             return clock.now - start
         clock.sleep(1)
@@ -194,7 +194,7 @@ class TestJudgement:
         scene = app(task(), diagnosis=diagnosis(urls=[url], symptoms=[symptom]))
         judgement = Judgement({}, 15, known_unserved=["/web"] if is_known else [])
         with pytest.raises(ReleaseFailed, match="/web is not served") if fails else nullcontext():
-            judgement.check(Snapshot(states([answered(scene)])))
+            judgement.check(Snapshot(build_states([answered(scene)])))
 
 
 GPUS = {"buildref": "mesosctl", "marathon_config": {"features": ["gpu_resources"]}}
@@ -315,42 +315,42 @@ class TestRollback:
 
     def test_scalings_do_not_count_and_instances_stay(self) -> None:
         past = history(self.A, self.B, self.B | {"instances": 4}, self.B | {"instances": 7})
-        assert past.previous() == "0"
-        assert (past.restored("0")["cmd"], past.restored("0")["instances"]) == ("A", 7)
+        assert past.choose_rollback_version() == "0"
+        assert (past.make_rollback_definition("0")["cmd"], past.make_rollback_definition("0")["instances"]) == ("A", 7)
 
     def test_a_release_that_failed_and_was_undone_is_skipped(self) -> None:
-        assert history(self.A, self.B, self.C, self.B).previous() == "2"
-        assert history(self.A, self.B, self.C, self.B, crashed=(2,)).previous() == "0"
+        assert history(self.A, self.B, self.C, self.B).choose_rollback_version() == "2"
+        assert history(self.A, self.B, self.C, self.B, crashed=(2,)).choose_rollback_version() == "0"
         with pytest.raises(MesosctlError, match="no previous version"):
-            history(self.B, self.C, self.B, crashed=(1,)).previous()
+            history(self.B, self.C, self.B, crashed=(1,)).choose_rollback_version()
 
     def test_a_release_that_never_finished_is_skipped(self) -> None:
-        assert history(self.A, self.B, self.C, cancelled=(1,)).previous() == "0"
+        assert history(self.A, self.B, self.C, cancelled=(1,)).choose_rollback_version() == "0"
         with pytest.raises(MesosctlError, match="no previous version"):
-            history(specs.suspended_by_rollback(self.A), self.A, self.B, cancelled=(1,)).previous()
+            history(specs.suspend_for_rollback(self.A), self.A, self.B, cancelled=(1,)).choose_rollback_version()
 
     def test_a_first_release_is_skipped_only_if_a_rollback_has_suspended_it(self) -> None:
-        suspended = specs.suspended_by_rollback(self.A)
-        assert history(suspended, self.A, self.B).previous() == "1"
+        suspended = specs.suspend_for_rollback(self.A)
+        assert history(suspended, self.A, self.B).choose_rollback_version() == "1"
         with pytest.raises(MesosctlError, match="no previous version"):
-            history(suspended, self.A, suspended, self.B).previous()
+            history(suspended, self.A, suspended, self.B).choose_rollback_version()
 
     @pytest.mark.parametrize("failure", [{"crashed": (2,)}, {"cancelled": (2,)}])
     @pytest.mark.parametrize("sizes", [{"/a": 2}, {"/a": 1, "/b": 1}])
     def test_volumes_that_a_failed_release_has_left_are_no_difference(self, sizes: Json, failure: Json) -> None:
         first, second = (shown(**database({"/a": 1}, cmd=cmd)) for cmd in "AB")
         broken = shown(**database(sizes, cmd="C"))
-        assert history(first, second, broken, rolled_back(second, broken), **failure).previous() == "0"
+        assert history(first, second, broken, rolled_back(second, broken), **failure).choose_rollback_version() == "0"
 
     def test_a_release_that_only_grew_a_volume_and_works_is_not_passed_over(self) -> None:
         first, second = (shown(**database({"/a": 1}, cmd=cmd)) for cmd in "AB")
         grown, broken = (shown(**database({"/a": 2}, cmd=cmd)) for cmd in "BC")
-        assert history(first, second, grown, crashed=(2,)).previous() == "1"
-        assert history(first, second, grown, broken, grown, cancelled=(3,)).previous() == "1"
+        assert history(first, second, grown, crashed=(2,)).choose_rollback_version() == "1"
+        assert history(first, second, grown, broken, grown, cancelled=(3,)).choose_rollback_version() == "1"
 
     def test_a_volume_is_never_released(self) -> None:
         with pytest.raises(RefusedError, match="release"):
-            history(self.A, shown(container=VOLUME)).restored("0")
+            history(self.A, shown(container=VOLUME)).make_rollback_definition("0")
 
 
 def test_a_log_that_marathon_may_not_read_comes_from_the_agent() -> None:
@@ -369,18 +369,18 @@ def test_a_log_that_marathon_may_not_read_comes_from_the_agent() -> None:
     with serving(route) as asked:
         agents: Any = SimpleNamespace(of=lambda instance: HttpServer(asked.url))
         logs = TaskLogs(MarathonClient([HttpServer(asked.url)]), lambda: agents)
-        (listed,) = logs.sources("/web")
-        assert logs.reader("/web", listed.task, "stdout").last(5) == ["hi"]
+        (listed,) = logs.list_sources("/web")
+        assert logs.open_file("/web", listed.task, "stdout").last(5) == ["hi"]
         del answers["/state"]
         with pytest.raises(MarathonError, match="does not know this login"):
-            logs.reader("/web", listed.task, "stdout").last(5)
+            logs.open_file("/web", listed.task, "stdout").last(5)
 
 
 def test_diffs_say_that_a_secret_changes_and_do_not_show_it() -> None:
     def with_secrets(value: str) -> Json:
         return shown(env={"DB_PASSWORD": value, "URL": f"db://me:{value}@h", "MONKEY": value[:3]})
 
-    lines = diff(with_secrets("old-canary"), with_secrets("new-canary"), whole=True)
+    lines = diff_update(with_secrets("old-canary"), with_secrets("new-canary"), whole=True)
     assert "canary" not in "".join(lines)
     assert {"+  DB_PASSWORD: '******** (changed)'", "+  MONKEY: new"} <= set(lines)
 
@@ -395,7 +395,7 @@ def test_pods_are_selected_by_labels_as_apps_are(selector: str, matches: bool) -
 
 def test_long_values_are_shortened_around_their_difference() -> None:
     image = "registry.example.com/" + "team/" * 20 + "shop:"
-    assert [text[-8:] for text in contrast(f"{image}41", f"{image}42")] == ['shop:41"', 'shop:42"']
+    assert [text[-8:] for text in format_contrast(f"{image}41", f"{image}42")] == ['shop:41"', 'shop:42"']
 
 
 def test_control_characters_are_shown_and_colours_dropped() -> None:
@@ -418,8 +418,8 @@ def test_app_commands_print_only_through_the_filter() -> None:
 
 
 def test_a_question_names_its_cluster_once() -> None:
-    assert about("prod", "Destroy /prod/web?") == "Cluster prod: Destroy /prod/web?"
-    assert about("prod", "Upgrade prod?") == "Upgrade prod?"
+    assert add_cluster_name("prod", "Destroy /prod/web?") == "Cluster prod: Destroy /prod/web?"
+    assert add_cluster_name("prod", "Upgrade prod?") == "Upgrade prod?"
 
 
 def test_an_app_that_is_not_sent_is_promised_no_restart() -> None:
@@ -434,9 +434,9 @@ def test_an_app_that_is_not_sent_is_promised_no_restart() -> None:
 def test_the_result_repeats_a_warning_about_data(monkeypatch: pytest.MonkeyPatch) -> None:
     mount = {"volumes": [{"hostPath": "/srv/data", "containerPath": "data", "mode": "RW"}]}
     verdict = planned(Stored(), {"id": "/web", "cmd": "serve", "container": mount}).verdict
-    monkeypatch.setattr(tracking, "access_of", lambda *_: AppAccess())
+    monkeypatch.setattr(tracking, "fetch_app_access", lambda *_: AppAccess())
     connection = SimpleNamespace(marathon=None, cluster=None, reachable=str)
-    tracker = tracking.DeploymentTracker(connection, print, tracking.WaitOptions(), risks=data_risks(verdict))
+    tracker = tracking.DeploymentTracker(connection, print, tracking.WaitOptions(), risks=list_data_risks(verdict))
     tracker.last = tracking.Snapshot({"/web": SimpleNamespace(id="/web", addresses=(), crash_loop=None, wanted=1)})
     tracker.report(["/web"], tracking.Reached.DEPLOYED)
     assert [warning.code for warning in tracker.outcome[0].access.warnings] == ["unpinned-host-path"]

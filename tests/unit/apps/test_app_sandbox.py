@@ -104,13 +104,13 @@ class TestAgents:
         slaves = {"slaves": [{"id": "S1", "pid": "slave(1)@127.0.0.9:5999"}, {"id": "S2"}]}
         with serving(lambda *_: (307, b"")) as follower, serving(lambda *_: (200, slaves)) as leader:
             agents = Agents(HttpServer, ["http://127.0.0.1:1", follower.url, leader.url])
-            assert agents.of(instance()).url == "http://127.0.0.9:5999"
-            assert agents.of(instance()) is agents.of(instance())
+            assert agents.connect_to_agent(instance()).url == "http://127.0.0.9:5999"
+            assert agents.connect_to_agent(instance()) is agents.connect_to_agent(instance())
         assert len(leader.requests) == 1
 
     def test_without_a_master(self) -> None:
         agents = Agents(HttpServer, [], agent_port=5999)
-        assert agents.of(instance(host="::1")).url == "http://[::1]:5999"
+        assert agents.connect_to_agent(instance(host="::1")).url == "http://[::1]:5999"
 
 
 class TestEndpoints:
@@ -133,14 +133,14 @@ class TestEndpoints:
     )
     def test_marathons(self, tmp_path: Path, marathon: str, url: str) -> None:
         cluster = self.cluster(tmp_path, marathon)
-        assert endpoints.urls(cluster) == [url]
-        assert endpoints.masters(cluster) == ["http://10.0.0.1:5050"]
-        assert endpoints.login(cluster) is None
+        assert endpoints.list_marathon_urls(cluster) == [url]
+        assert endpoints.list_master_urls(cluster) == ["http://10.0.0.1:5050"]
+        assert endpoints.find_login(cluster) is None
 
     def test_the_login_of_the_inventory(self, tmp_path: Path) -> None:
         cluster = self.cluster(tmp_path, "{flags: {http_credentials: 'ops:a:b'}}")
-        assert endpoints.login(cluster) == Login("ops", "a:b")
+        assert endpoints.find_login(cluster) == Login("ops", "a:b")
 
     def test_no_marathon(self, tmp_path: Path) -> None:
         with pytest.raises(UsageError, match="role marathon"):
-            endpoints.urls(self.cluster(tmp_path, "{}", roles="zookeeper, master"))
+            endpoints.list_marathon_urls(self.cluster(tmp_path, "{}", roles="zookeeper, master"))

@@ -8,9 +8,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.clients.volumes import ask_agents, report_of
-from mesosctl.inspection.check.all_checks import findings
-from mesosctl.inventory.initial import initial, targets
+from mesosctl.clients.volumes import ask_agents, parse_agent_state
+from mesosctl.inspection.check.all_checks import run_all_checks
+from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import load_inventory, read_bytes
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import views
@@ -53,7 +53,7 @@ def test_an_unregistered_agent_reports_its_volume_where_it_keeps_it(source: Sour
     bench.agent.info = msgspec.structs.replace(bench.agent.info, resources=(plain,))
     bench.agent.handle_master_message(agent_protocol.Checkpoint((volume,)))
     bench.agent.on_disconnected()
-    (reported,) = report_of("a1", state_of(bench), "/unused").volumes
+    (reported,) = parse_agent_state("a1", state_of(bench), "/unused").volumes
     assert (reported.host, reported.app, reported.container_path, reported.megabytes) == ("a1", "/shop/db", "data", 64)
     assert reported.path == str(volume_path("/w", volume))
 
@@ -70,7 +70,7 @@ def test_an_unregistered_agent_reports_its_volume_where_it_keeps_it(source: Sour
 def test_tasks_are_reported_with_their_app_or_pod(task_id: str, app: str) -> None:
     bench = Bench()
     bench.run(task(task_id))
-    assert [(each.id, each.app, each.framework) for each in report_of("a1", state_of(bench), "/w").tasks] == [
+    assert [(each.id, each.app, each.framework) for each in parse_agent_state("a1", state_of(bench), "/w").tasks] == [
         (task_id, app, "fw")
     ]
 
@@ -104,10 +104,14 @@ def test_an_agent_that_gives_no_report_is_not_taken_for_an_empty_one(tmp_path: P
 def test_init_turns_the_trash_on_and_check_suggests_it_to_others(
     tmp_path: Path, change: tuple[str, str], flag: str | None, severities: list[str], warnings: int
 ) -> None:
-    text = initial("c", targets(["10.0.0.1", "10.0.0.2", "10.0.0.3"])).replace(", ingress]", "]").replace(*change)
+    text = (
+        generate_inventory("c", parse_given_hosts(["10.0.0.1", "10.0.0.2", "10.0.0.3"]))
+        .replace(", ingress]", "]")
+        .replace(*change)
+    )
     loaded = read_bytes(text.encode(), tmp_path / "inventory.yaml")
     cluster = loaded.cluster
     assert cluster
     assert agent_flags(cluster, cluster.hosts[0]).get("volume_retention") == flag
-    assert [each.severity for each in findings(cluster, {}, {}) if each.id == "volume-trash"] == severities
+    assert [each.severity for each in run_all_checks(cluster, {}, {}) if each.id == "volume-trash"] == severities
     assert sum("volume_retention" in each.message for each in loaded.warnings) == warnings

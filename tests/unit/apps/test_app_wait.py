@@ -11,7 +11,7 @@ import pytest
 from mesosctl.clients.answers import DeploymentAnswer, QueueAnswer, ShownSpec
 from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import Deployment
-from mesosctl.inspection.apps.waiting import EVERY, GRACE, DeploymentError, Snapshot, WaitGoal, snapshots
+from mesosctl.inspection.apps.waiting import EVERY, GRACE, DeploymentError, Snapshot, WaitGoal, watch_deployments
 from mesosctl.transport import TransportError
 from tests.unit.apps.answers import (
     BEGUN,
@@ -113,7 +113,7 @@ def followed(
     script: Script, deployment: Deployment | None = DEPLOYMENT, *, timeout: float = 30, gone: bool = False
 ) -> Iterator[Snapshot]:
     clock = Clock()
-    return snapshots(  # type: ignore[arg-type]
+    return watch_deployments(  # type: ignore[arg-type]
         script,
         ["/web"],
         [deployment] if deployment else [],

@@ -10,7 +10,7 @@ import pytest
 
 from mesosctl.clients import statistics
 from mesosctl.clients.master import Master
-from mesosctl.inspection.apps.overview import Overview, ordered, selected
+from mesosctl.inspection.apps.overview import Overview, filter_tasks, sort_rows
 from mesosctl.inventory.load import load_inventory
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
@@ -68,7 +68,7 @@ def overview(tmp_path: Path) -> Iterator[Overview]:
 
 
 def test_agents_are_compared_with_the_inventory(overview: Overview) -> None:
-    assert [(each.host, each.state, each.in_inventory) for each in ordered(overview.nodes(), "host")] == [
+    assert [(each.host, each.state, each.in_inventory) for each in sort_rows(overview.list_agent_rows(), "host")] == [
         ("a1", "drained", True),
         ("a2", "ready", True),
         ("a3", "disconnected", True),
@@ -79,18 +79,18 @@ def test_agents_are_compared_with_the_inventory(overview: Overview) -> None:
 
 
 def test_the_busiest_agent_comes_first_and_a_silent_one_is_unknown(overview: Overview) -> None:
-    first, second, *_ = ordered(overview.nodes(), "cpus")
+    first, second, *_ = sort_rows(overview.list_agent_rows(), "cpus")
     assert (first.host, first.tasks, first.cpus.allocated_percent, first.cpus.used_percent) == ("a2", 4, 25, 75)
     assert (second.cpus.allocated, second.cpus.used) == (1, None)
 
 
 def test_a_group_selects_only_the_apps_below_it(overview: Overview) -> None:
-    (web,) = overview.measured([*selected(overview.tasks(None), ["/shop"], ["a2"], None)])
+    (web,) = overview.add_usage([*filter_tasks(overview.list_task_rows(None), ["/shop"], ["a2"], None)])
     assert (web.app, web.short, web.mem.used, web.mem.used_percent) == ("/shop/web", "03d7a19b", 16, 25)
 
 
 def test_tasks_that_share_a_container_have_unknown_use(overview: Overview) -> None:
-    tasks = overview.measured([*selected(overview.tasks(None), [], [], "batch")])
+    tasks = overview.add_usage([*filter_tasks(overview.list_task_rows(None), [], [], "batch")])
     assert [(each.app, each.mem.used) for each in tasks] == [(None, None), (None, None)]
 
 
@@ -108,5 +108,5 @@ def test_apaches_agents_are_measured_by_their_tasks(monkeypatch: pytest.MonkeyPa
         return (200, routes[path]) if path in routes else (404, {})
 
     with serving(answer) as server:
-        (node,) = Overview(Master(HttpServer, [server.url]), None, lambda url: HttpServer(server.url)).nodes()
+        (node,) = Overview(Master(HttpServer, [server.url]), None, lambda url: HttpServer(server.url)).list_agent_rows()
     assert (node.cpus.used_percent, node.mem.used_percent, node.disk.used) == (25, 50, None)

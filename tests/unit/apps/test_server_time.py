@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from mesosctl.cli.output.times import age_of
+from mesosctl.cli.output.times import format_age
 from mesosctl.transport import server_time
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
@@ -33,8 +33,8 @@ def test_any_answer_tells_the_time() -> None:
 
 
 def test_a_new_task_is_new_although_this_clock_is_two_hours_ahead() -> None:
-    server_time.note("m1", formatdate(LOCAL - 7200))
-    assert age_of(datetime.fromtimestamp(LOCAL - 7230, UTC).isoformat()) == "30 s"
+    server_time.record_date_header("m1", formatdate(LOCAL - 7200))
+    assert format_age(datetime.fromtimestamp(LOCAL - 7230, UTC).isoformat()) == "30 s"
 
 
 @pytest.mark.parametrize(
@@ -47,5 +47,5 @@ def test_a_new_task_is_new_although_this_clock_is_two_hours_ahead() -> None:
 )
 def test_the_local_clock_counts_unless_most_servers_disagree(dates: list[str | None]) -> None:
     for number, date in enumerate(dates):
-        server_time.note(f"h{number}", date)
+        server_time.record_date_header(f"h{number}", date)
     assert server_time.now() == LOCAL

@@ -25,12 +25,14 @@ from mesosctl.tasks.names import service as names_service
 from mesosctl.tasks.status import HostStatus
 
 SHOP, DIRECTORY = "shop.example", "https://127.0.0.1:1/dir"
-AUTHORITY = certificates.authority("test", datetime.now(UTC))
+AUTHORITY = certificates.create_ca("test", datetime.now(UTC))
 LIFETIME = (certificates.VALID + certificates.CLOCKS_DIFFER).total_seconds()
 
 
 def chain_for(*names, at=None):
-    return "".join(certificates.certified(AUTHORITY, names, datetime.fromtimestamp(at or time.time(), UTC)).identity)
+    return "".join(
+        certificates.issue_certificate(AUTHORITY, names, datetime.fromtimestamp(at or time.time(), UTC)).identity
+    )
 
 
 class Host:
@@ -265,7 +267,7 @@ def test_doctor_names_the_nearest_expiry_first_and_limits_its_list():
         for n in range(5)
     ]
     expiring = replace(failed[0], name=SHOP, until=4102444800, reason="timeout")
-    problems = tuple(acme.failures([*failed, expiring, replace(expiring, failure="", reason="")]))
+    problems = tuple(acme.report_failed_orders([*failed, expiring, replace(expiring, failure="", reason="")]))
     assert [problem.text.partition(";")[0] for problem in problems] == [
         "the certificate for shop.example expires on 2100-01-01 and was not renewed: timeout",
         "no certificate for 0.example: \\x1b0",
@@ -273,7 +275,7 @@ def test_doctor_names_the_nearest_expiry_first_and_limits_its_list():
         "the orders for 3 other names have failed too",
     ]
     status = ClusterStatus(hosts=tuple(HostStatus(host=name, problems=problems[:1]) for name in ("h2", "h3")))
-    (cause,) = work_causes.of_acme(status)
+    (cause,) = work_causes.find_failed_acme_orders(status)
     assert (cause.id, cause.hosts) == ("acme", ("h2", "h3"))
     assert "DNS" in cause.fix
 
@@ -308,7 +310,7 @@ def test_more_ingress_hosts_than_lets_encrypt_serves_in_a_week_get_a_warning(tmp
 
 def test_a_host_gets_its_peers_the_proxy_and_both_authorities(tmp_path, monkeypatch):
     monkeypatch.setenv("PASSWORD", "p@ss")
-    other = certificates.authority("proxy", datetime.now(UTC))
+    other = certificates.create_ca("proxy", datetime.now(UTC))
     (tmp_path / "acme.pem").write_text(AUTHORITY.certificate)
     (tmp_path / "proxy.pem").write_text(other.certificate)
     proxy = "proxy: {https: 'http://proxy:3128', username: anna, password: 'env:PASSWORD', ca: proxy.pem}"
@@ -321,7 +323,7 @@ def test_a_host_gets_its_peers_the_proxy_and_both_authorities(tmp_path, monkeypa
     assert settings.environment["https_proxy"] == "http://anna:p%40ss@proxy:3128/"
     assert settings.authorities.count("BEGIN CERTIFICATE") == 2
     assert settings.own_certificates == (), "the cluster's certificate is only the fallback"
-    bundled = requirements.complete(cluster, requirements.named("debian:12", "x86_64"))
+    bundled = requirements.add_required_packages(cluster, requirements.parse_system("debian:12", "x86_64"))
     assert set(bundled.components["Names and ingress"]) == {"haproxy", "dehydrated"}
 
 
@@ -345,5 +347,5 @@ def test_bootstrap_renews_the_certificate_from_the_clusters_authority(days_left,
     renewed = vault.add_missing_secrets(
         replace(cluster.vault, hosts={**cluster.vault.hosts, "ingress@h2": old}), cluster
     )
-    (installed,) = service.certificates(replace(cluster, vault=renewed), cluster.host("h2")).values()
+    (installed,) = service.build_certificate_files(replace(cluster, vault=renewed), cluster.host("h2")).values()
     assert (old.identity.certificate not in installed) == is_renewed

@@ -21,9 +21,9 @@ from mesosctl.shared.marathon_model.app import PortDefinition
 from mesosctl.shared.marathon_model.ingress import (
     IngressRoute,
     Upstream,
-    exposure,
-    new_conflicts,
-    new_outages,
+    compute_exposure,
+    find_new_conflicts,
+    find_new_outages,
     pod_problems,
 )
 from mesosctl.shared.marathon_model.pod import Pod, PodContainer, PodEndpoint
@@ -34,14 +34,14 @@ from tests.unit.balancing.samples import FACTS, VALID, app, cluster_of
 
 
 def test_valid_labels_have_no_problem():
-    exposed = exposure(app(**VALID))
+    exposed = compute_exposure(app(**VALID))
     assert (len(exposed.routes), exposed.problems) == (1, ())
 
 
 @pytest.mark.parametrize("label", VALID)
 def test_no_label_carries_the_syntax_of_haproxy(label):
     for suffix in ("\n  bind :22", " -f /etc/shadow", "'", '"', "#", "\\", "${HOME}", "%[env(A)]", " }", "\0"):
-        exposed = exposure(app(**{**VALID, label: VALID[label] + suffix}))
+        exposed = compute_exposure(app(**{**VALID, label: VALID[label] + suffix}))
         assert not exposed.routes, suffix
         assert any(f"{label} must be" in problem for problem in exposed.problems)
 
@@ -61,23 +61,23 @@ def test_the_ingress_applies_the_allow_lists_again():
     ],
 )
 def test_raw_labels_are_reported_and_never_lift_a_restriction(label, value, is_served):
-    exposed = exposure(app(**{label: value}))
+    exposed = compute_exposure(app(**{label: value}))
     assert bool(exposed.routes) is is_served
     assert f"HAPROXY_0_{label} is not supported" in exposed.problems[0]
 
 
 @pytest.mark.parametrize(("value", "routes", "problems"), [(" Yes", 1, 0), ("false", 0, 0), ("on", 0, 1)])
 def test_only_a_clear_no_disables_a_port_silently(value, routes, problems):
-    exposed = exposure(app(ENABLED=value))
+    exposed = compute_exposure(app(ENABLED=value))
     assert (len(exposed.routes), len(exposed.problems)) == (routes, problems)
 
 
 def test_labels_of_a_udp_port_are_reported():
     udp = (PortDefinition(10001, protocol="udp"),)
-    assert exposure(msgspec.structs.replace(app(), portDefinitions=udp)) == ((), (), ())
+    assert compute_exposure(msgspec.structs.replace(app(), portDefinitions=udp)) == ((), (), ())
     labelled = msgspec.structs.replace(app(GROUP="external"), portDefinitions=udp)
-    assert exposure(labelled)[:2] == ((), ())
-    assert exposure(labelled).problems == ("port 0 is not served: UDP is not supported",)
+    assert compute_exposure(labelled)[:2] == ((), ())
+    assert compute_exposure(labelled).problems == ("port 0 is not served: UDP is not supported",)
 
 
 def test_labels_anywhere_in_a_pod_are_reported():
@@ -92,18 +92,18 @@ def test_labels_anywhere_in_a_pod_are_reported():
 
 def test_a_wrong_label_is_an_outage_only_for_a_port_that_is_served():
     good, wrong = app(GROUP="external"), app(GROUP="external", STICKY="maybe")
-    assert list(new_outages([(good, wrong)])) == [("/shop/web", "HAPROXY_0_STICKY must be true or false")]
+    assert list(find_new_outages([(good, wrong)])) == [("/shop/web", "HAPROXY_0_STICKY must be true or false")]
     harmless = [
         (None, wrong),
         (wrong, app(GROUP="external", STICKY="perhaps")),
         (good, app(ENABLED="false")),
         (good, app(GROUP="partners", SSL_CERT="/etc/ssl/shop.pem")),
     ]
-    assert not list(new_outages(harmless))
+    assert not list(find_new_outages(harmless))
 
 
 def conflicts(new, *others, old=None, group=""):
-    return [reason for _, reason in new_conflicts([(old, new)], (new, *others), lambda id: id.startswith(group))]
+    return [reason for _, reason in find_new_conflicts([(old, new)], (new, *others), lambda id: id.startswith(group))]
 
 
 def test_a_name_or_a_port_has_one_owner():
@@ -161,32 +161,39 @@ def test_labels_cannot_take_the_ports_of_the_cluster():
     settings = msgspec.json.decode(content, type=IngressSettings)
     assert [port for port in (22, 80, 443, 5051, 5432, 31500) if settings.allows(port)] == [5432]
     assert json.loads(content)["login"].startswith("ingress@h2:")
-    assert not tasks.resources_of(tasks.stage("ingress"), cluster, cluster.host("h1"), FACTS)
+    assert not tasks.resources_of(tasks.get_stage("ingress"), cluster, cluster.host("h1"), FACTS)
 
 
 def test_a_host_that_loses_the_role_loses_its_login_and_exposes_nothing():
     cluster = cluster_of("").cluster
     hosts = tuple(replace(host, roles=host.roles - {Role.INGRESS}) for host in cluster.hosts)
     after = vault.add_missing_secrets(cluster.vault, replace(cluster, hosts=hosts))
-    assert after.derived_passwords("ingress@h2") != cluster.vault.derived_passwords("ingress@h2")
-    assert after.derived_passwords("agent@h2") == cluster.vault.derived_passwords("agent@h2")
+    assert after.derive_passwords("ingress@h2") != cluster.vault.derive_passwords("ingress@h2")
+    assert after.derive_passwords("agent@h2") == cluster.vault.derive_passwords("agent@h2")
     assert not after.exposed_to
 
 
 def test_own_certificates_need_their_key_and_are_watched(tmp_path):
     now = datetime.now(UTC)
-    authority = certificates.authority("other", now)
-    own = certificates.certified(authority, ("shop.example",), now).identity
+    authority = certificates.create_ca("other", now)
+    own = certificates.issue_certificate(authority, ("shop.example",), now).identity
     file = tmp_path / "shop.pem"
     file.touch(mode=0o600)
     file.write_text(own.certificate + authority.key)
     assert "has the key of another certificate" in str(cluster_of("ingress: {certificates: [file:shop.pem]}", tmp_path))
     file.write_text(own.certificate + own.key)
     cluster = cluster_of("ingress: {certificates: [file:shop.pem]}", tmp_path).cluster
-    assert own.key in next(iter(service.certificates(cluster, cluster.host("h2")).values()))
-    installed = {"h2": certificate_expiry.expiries([f"ingress\n{own.certificate}"])}
+    assert own.key in next(iter(service.build_certificate_files(cluster, cluster.host("h2")).values()))
+    installed = {"h2": certificate_expiry.find_earliest_expiries([f"ingress\n{own.certificate}"])}
     for days, count in ((30, 0), (20, 1)):
-        assert len(certificate_expiry.notices(cluster, installed, now + certificates.VALID - timedelta(days))) == count
+        assert (
+            len(
+                certificate_expiry.report_expiring_certificates(
+                    cluster, installed, now + certificates.VALID - timedelta(days)
+                )
+            )
+            == count
+        )
 
 
 @pytest.mark.parametrize(
@@ -201,8 +208,8 @@ def test_own_certificates_need_their_key_and_are_watched(tmp_path):
 )
 def test_each_mistake_in_a_certificate_file_has_its_own_message(tmp_path, layout, complaint):
     now = datetime.now(UTC)
-    authority = certificates.authority("other", now)
-    own = certificates.certified(authority, ("shop.example",), now).identity
+    authority = certificates.create_ca("other", now)
+    own = certificates.issue_certificate(authority, ("shop.example",), now).identity
     parts = {"own": own.certificate, "unterminated": own.certificate.rstrip(), "issuer": authority.certificate}
     file = tmp_path / "shop.pem"
     file.touch(mode=0o600)
@@ -212,5 +219,5 @@ def test_each_mistake_in_a_certificate_file_has_its_own_message(tmp_path, layout
 
 @pytest.mark.parametrize("system", ["debian:12", "rocky:9"])
 def test_a_bundle_contains_haproxy(system):
-    complete = requirements.complete(cluster_of("").cluster, requirements.named(system, "x86_64"))
+    complete = requirements.add_required_packages(cluster_of("").cluster, requirements.parse_system(system, "x86_64"))
     assert ("haproxy",) in complete.components.values()

@@ -24,8 +24,8 @@ from mesosctl.shared.marathon_model import App
 from mesosctl.shared.marathon_model.answers.serving import RouteFault
 from mesosctl.shared.marathon_model.app import PortDefinition
 from mesosctl.shared.marathon_model.consequences import ClusterServices
-from mesosctl.shared.marathon_model.deployment_groups import access_of, members
-from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream, exposure
+from mesosctl.shared.marathon_model.deployment_groups import get_access_settings, resolve_members
+from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream, compute_exposure
 from mesosctl.tasks.ingress import service
 from tests.calls import calls
 from tests.server_certificates import chain_for, chain_signed_with_sha1
@@ -45,14 +45,19 @@ def test_every_field_of_a_route_is_either_access_or_known_to_be_harmless() -> No
     pooled = {"checked", "instances", "upstreams", "publishes_port"}
     plain = IngressRoute("/a", 0)
     for field in set(IngressRoute.__struct_fields__) - harmless - pooled:
-        assert access_of(msgspec.structs.replace(plain, **{field: ("other",)})) != access_of(plain), field
+        assert get_access_settings(msgspec.structs.replace(plain, **{field: ("other",)})) != get_access_settings(
+            plain
+        ), field
 
 
 def test_a_shared_port_is_public_only_if_every_app_behind_it_says_so() -> None:
     labels = {"GROUP": "external", "VHOST": "shop.example", "DEPLOYMENT_GROUP": "shop"}
-    (blue,), (green,) = (exposure(app("/blue", PORT="80", **labels)).routes, exposure(app("/green", **labels)).routes)
-    assert [member.route.publishes_port for member in members([blue])] == [True]
-    assert [member.route.publishes_port for member in members([blue, green])] == [False, False]
+    (blue,), (green,) = (
+        compute_exposure(app("/blue", PORT="80", **labels)).routes,
+        compute_exposure(app("/green", **labels)).routes,
+    )
+    assert [member.route.publishes_port for member in resolve_members([blue])] == [True]
+    assert [member.route.publishes_port for member in resolve_members([blue, green])] == [False, False]
 
 
 def test_an_idle_app_takes_no_name_from_a_running_one_of_its_group() -> None:
@@ -124,7 +129,7 @@ def test_a_redirect_works_behind_a_proxy_that_ends_tls() -> None:
     ],
 )
 def test_a_label_without_effect_on_its_port_is_named(labels: dict[str, str], ignored: str) -> None:
-    exposed = exposure(app(**labels))
+    exposed = compute_exposure(app(**labels))
     (problem,) = exposed.problems
     assert ignored in problem
     assert len(exposed.routes) == 1
@@ -193,7 +198,7 @@ def routes_of(apps: int, first_port: int = 31000) -> list[IngressRoute]:
     routes = []
     for number in range(apps):
         labels = {"HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": f"app{number}.example"}
-        (route,) = exposure(App(id=f"/app{number}", labels=labels, portDefinitions=(PortDefinition(0),))).routes
+        (route,) = compute_exposure(App(id=f"/app{number}", labels=labels, portDefinitions=(PortDefinition(0),))).routes
         ports = [31000 if number else first_port, *range(31001, 31010)]
         upstreams = tuple(Upstream(f"{number}.{port}", f"127.1.{number}.1", port) for port in ports)
         routes.append(msgspec.structs.replace(route, instances=10, upstreams=upstreams))

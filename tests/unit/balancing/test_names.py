@@ -30,8 +30,8 @@ from mesosctl.shared.marathon_model.names import (
     TaskPort,
     VipRoute,
     app_names,
-    lost_names,
-    taken_names,
+    find_lost_names,
+    find_taken_names,
     task_name,
     vip_labels,
 )
@@ -122,14 +122,14 @@ def test_a_label_that_gives_no_vip_is_reported(label, protocol, reason):
 def test_an_old_conflict_goes_to_the_group_of_the_path_or_the_deeper_id():
     apps = [app("/a/b/c", "/shop/db:1"), app("/shop/db", "/shop/db:2"), app("/db-shop"), app("/shop/db2", "shop/db:2")]
     expected = {"/a/b/c": {f"shopdb.{VIP_DOMAIN}": "/shop/db"}, "/db-shop": {"db-shop.marathon.mesos": "/shop/db"}}
-    assert lost_names(apps) == lost_names(reversed(apps)) == expected
+    assert find_lost_names(apps) == find_lost_names(reversed(apps)) == expected
 
 
 def test_a_change_cannot_take_a_name_and_shares_only_the_callers_own_vip():
     db, green = app("/shop/db", "/shop/db:5432"), app("/shop/green", "/shop/db:5432")
 
     def taken(new, old=None, is_own=True):
-        return [name for _, name, _ in taken_names([(old, new)], [db, new], lambda id: is_own)]
+        return [name for _, name, _ in find_taken_names([(old, new)], [db, new], lambda id: is_own)]
 
     assert taken(app("/other/db", "/shopdb:80")) == taken(green, is_own=False) == [f"shopdb.{VIP_DOMAIN}"]
     assert taken(app("/db-shop")) == ["db-shop.marathon.mesos"]

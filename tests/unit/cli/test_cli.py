@@ -16,14 +16,14 @@ import pytest
 import yaml
 
 from mesosctl.cli import COMMANDS, main, root
-from mesosctl.cli.common import limit_words
+from mesosctl.cli.common import complete_limit
 from mesosctl.engine import audit
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.errors import ExitCode, RefusedError, UsageError
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
-from mesosctl.inspection.logs import service_named
+from mesosctl.inspection.logs import find_component
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
 from mesosctl.model.report import HostFailure, HostReport, Report
@@ -164,7 +164,7 @@ class TestEndings:
 
 class TestCompletion:
     def test_hosts_roles_and_stages_of_the_inventory(self, inventory: Path) -> None:
-        assert limit_words(str(inventory), "m", with_stages=True) == [
+        assert complete_limit(str(inventory), "m", with_stages=True) == [
             "m1",
             "m2",
             "m3",
@@ -174,10 +174,10 @@ class TestCompletion:
             "masters",
             "marathons",
         ]
-        assert limit_words(str(inventory), "m1,pre", with_stages=True) == ["m1,prepare"]
+        assert complete_limit(str(inventory), "m1,pre", with_stages=True) == ["m1,prepare"]
 
     def test_roles_without_an_inventory(self, tmp_path: Path) -> None:
-        assert limit_words(str(tmp_path / "none.yaml"), "ag", with_stages=True) == ["agent", "agents"]
+        assert complete_limit(str(tmp_path / "none.yaml"), "ag", with_stages=True) == ["agent", "agents"]
 
     def test_a_shell_asks(self, inventory: Path) -> None:
         words = f"mesosctl plan {inventory} --limit a"
@@ -204,11 +204,11 @@ class TestAudit:
             report = Report(
                 run_id=f"run-{number}", cluster="demo", action="bootstrap", hosts={"m1": HostReport(host="m1")}
             )
-            audit.begin(cluster, report, str)
+            audit.record_begin(cluster, report, str)
             if number == 1:
                 report.hosts["m1"].failure = HostFailure(cause="no-space", message="full")
             if number != 2:
-                audit.end(cluster, report, str, None)
+                audit.record_end(cluster, report, str, None)
             ids.append(report.run_id)
         return ids
 
@@ -242,24 +242,26 @@ class TestReset:
     def test_a_quorum_is_not_left_behind_halved(self, inventory: Path) -> None:
         cluster = load_inventory(inventory)
         with pytest.raises(RefusedError, match="m3 would be left without a quorum"):
-            reset.refuse(cluster, self.limit(inventory, "m1,m2"))
+            reset.refuse_quorum_loss(cluster, self.limit(inventory, "m1,m2"))
         for fine in ("m1", "agent", "m1,m2,access", ""):
-            reset.refuse(cluster, self.limit(inventory, fine))
+            reset.refuse_quorum_loss(cluster, self.limit(inventory, fine))
 
     def test_a_server_that_the_inventory_forgot_may_be_needed(self, inventory: Path) -> None:
         inventory.write_text(INVENTORY.replace("[zookeeper, master, marathon], zookeeper_id: 2", "[agent]"))
         cluster = load_inventory(inventory)
         settings = {f"server.{n}": f"10.0.0.{n}:2888:3888" for n in (1, 2, 3)}
-        its = replace(assumed("debian"), zookeeper=ZooKeeperFacts(config="read", ours=True, settings=settings))
-        [refusal] = safety_checks.reset.refusals(
+        its = replace(
+            make_typical_facts("debian"), zookeeper=ZooKeeperFacts(config="read", ours=True, settings=settings)
+        )
+        [refusal] = safety_checks.reset.find_refusals(
             cluster, [cluster.host("m2"), cluster.host("m3")], {"m2": its, "m3": its}
         )
         assert refusal.text.startswith("m1 would be left without a quorum")
-        assert not list(safety_checks.reset.refusals(cluster, [cluster.host("m2")], {"m2": its}))
-        assert not list(safety_checks.reset.refusals(cluster, cluster.hosts, {"m2": its})), "all go"
+        assert not list(safety_checks.reset.find_refusals(cluster, [cluster.host("m2")], {"m2": its}))
+        assert not list(safety_checks.reset.find_refusals(cluster, cluster.hosts, {"m2": its})), "all go"
 
     def test_data_go_after_the_services_and_before_their_folders(self, inventory: Path) -> None:
-        steps = reset.steps(self.limit(inventory), data=True, keep_access=frozenset())
+        steps = reset.build_steps(self.limit(inventory), data=True, keep_access=frozenset())
         names = [step.stage.name for step in reversed(steps)]
         assert names[:2] == ["tasks", "former"]
         assert names[names.index("marathons") :] == [
@@ -280,17 +282,17 @@ class TestReset:
 
     def test_data_of_hosts_that_keep_their_services_stay(self, inventory: Path) -> None:
         with pytest.raises(UsageError):
-            reset.steps(self.limit(inventory, "zookeeper,m1,access"), data=True, keep_access=frozenset())
+            reset.build_steps(self.limit(inventory, "zookeeper,m1,access"), data=True, keep_access=frozenset())
 
     def resources(self, inventory: Path, stage: Stage, **mesos: Any) -> dict[str, Resource]:
         """What a reset takes back on an agent whose host has been more."""
         cluster = load_inventory(inventory)
         [step] = [
             step
-            for step in reset.steps(self.limit(inventory), data=True, keep_access=frozenset())
+            for step in reset.build_steps(self.limit(inventory), data=True, keep_access=frozenset())
             if step.stage is stage
         ]
-        facts = replace(assumed("debian"), mesos=MesosFacts(**mesos))
+        facts = replace(make_typical_facts("debian"), mesos=MesosFacts(**mesos))
         return {item.id: item for item in step.resources(cluster, cluster.with_role(Role.AGENT)[0], facts)}
 
     def test_services_of_former_roles_end(self, inventory: Path) -> None:
@@ -314,5 +316,5 @@ class TestReset:
 
 
 def test_services_may_be_named_in_the_plural() -> None:
-    assert service_named("agents").service == "mesos-agent"
-    assert service_named("mesos-prometheus").service == "mesos-prometheus"
+    assert find_component("agents").service == "mesos-agent"
+    assert find_component("mesos-prometheus").service == "mesos-prometheus"

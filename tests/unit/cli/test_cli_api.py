@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.operations.apps.api_call import api_call
+from mesosctl.operations.apps.api_call import build_api_call
 from tests.unit.app_server import serving
 from tests.unit.cli.command_line import run
 
@@ -29,13 +29,13 @@ LOGIN = {"MESOSCTL_USER": "ann", "MESOSCTL_PASSWORD": "secret"}
 def test_path_and_body_tell_the_server_and_whether_it_changes(
     path: str, body: bytes | None, server: str, changes: bool
 ) -> None:
-    call = api_call(path, None, body, ())
+    call = build_api_call(path, None, body, ())
     assert (call.server, call.changes) == (server, changes)
 
 
 def test_a_header_replaces_the_guessed_one() -> None:
-    assert api_call("/teardown", None, b"frameworkId=1", ()).headers["Content-Type"].endswith("urlencoded")
-    assert api_call("/x", None, b"a=1", ["content-type: text/plain"]).headers["Content-Type"] == "text/plain"
+    assert build_api_call("/teardown", None, b"frameworkId=1", ()).headers["Content-Type"].endswith("urlencoded")
+    assert build_api_call("/x", None, b"a=1", ["content-type: text/plain"]).headers["Content-Type"] == "text/plain"
 
 
 @pytest.mark.parametrize(
@@ -44,7 +44,7 @@ def test_a_header_replaces_the_guessed_one() -> None:
 )
 def test_other_servers_and_broken_requests_are_refused(path: str, method: str | None, header: str) -> None:
     with pytest.raises(UsageError):
-        api_call(path, method, None, [header])
+        build_api_call(path, method, None, [header])
 
 
 def test_a_master_without_logins_gets_no_request_for_an_agent() -> None:

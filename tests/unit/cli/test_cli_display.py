@@ -15,13 +15,13 @@ from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output import changes, run_log, summary
 from mesosctl.cli.output.display import watch
 from mesosctl.cli.output.live import Board, LiveView
-from mesosctl.cli.output.phrases import phrase
+from mesosctl.cli.output.phrases import describe_change
 from mesosctl.cli.output.run_log import StageLog, VerboseLog
-from mesosctl.cli.output.summary import exit_code
+from mesosctl.cli.output.summary import choose_exit_code
 from mesosctl.cli.screen import text_hidden_by
 from mesosctl.errors import ExitCode
 from mesosctl.model.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
-from mesosctl.resources.effects import effects
+from mesosctl.resources.effects import parse_effects
 from mesosctl.resources.types import File, Packages, Resource, Service
 from mesosctl.support.text import host_list
 from mesosctl.tasks import STAGES, Stage
@@ -44,11 +44,11 @@ def host(
 
 
 def changed(resource: Resource, words: str) -> Result:
-    return Result(resource=resource.id, status=Status.CHANGED, message=words, effects=effects(resource, words))
+    return Result(resource=resource.id, status=Status.CHANGED, message=words, effects=parse_effects(resource, words))
 
 
 def text(of: Report, width: int = 100, height: int = 30) -> list[str]:
-    return [click.unstyle(line) for line in summary.lines(of, width, height)]
+    return [click.unstyle(line) for line in summary.format_summary(of, width, height)]
 
 
 class TestSummary:
@@ -131,7 +131,9 @@ def test_many_names_are_counted() -> None:
 
 class TestDocument:
     def test_it_is_the_only_thing_printed(self, capsys: pytest.CaptureFixture[str]) -> None:
-        summary.show(report(host("h1", Status.CHANGED, diff="+a"), host("h2", failure=FULL)), RunOptions(output="json"))
+        summary.show_summary(
+            report(host("h1", Status.CHANGED, diff="+a"), host("h2", failure=FULL)), RunOptions(output="json")
+        )
         printed = capsys.readouterr()
         document = json.loads(printed.out)
         assert printed.err == ""
@@ -155,7 +157,7 @@ class TestDocument:
     ],
 )
 def test_exit_codes(given: Report, code: ExitCode) -> None:
-    assert exit_code(given) is code
+    assert choose_exit_code(given) is code
 
 
 class TestLines:
@@ -274,14 +276,14 @@ class TestLive:
     ],
 )
 def test_changes_have_plain_verbs(resource: Resource, message: str, done: str) -> None:
-    assert phrase(changed(resource, message)) == done
+    assert describe_change(changed(resource, message)) == done
 
 
 class TestChanges:
     def test_stages_are_in_the_order_of_the_run_whichever_host_has_them(self) -> None:
         first, second = host("h1", Status.PENDING), host("h2", Status.PENDING)
         first.stages[0].stage, second.stages[0].stage = "marathons", "agents"
-        shown = changes.lines(report(first, second), {"agents": "A", "marathons": "M"}, diffs=False)
+        shown = changes.format_changes(report(first, second), {"agents": "A", "marathons": "M"}, diffs=False)
         assert [click.unstyle(line) for line in shown if "(" in line] == ["A (agents)", "M (marathons)"]
 
     def test_the_same_change_is_shown_once(self) -> None:
@@ -289,7 +291,7 @@ class TestChanges:
         found = report(
             host("h1", Status.PENDING, diff=diff), host("h2", Status.PENDING, diff=diff), host("h3", Status.PENDING)
         )
-        shown = [click.unstyle(line) for line in changes.lines(found, {"prepare": "Names"}, diffs=True)]
+        shown = [click.unstyle(line) for line in changes.format_changes(found, {"prepare": "Names"}, diffs=True)]
         assert shown == [
             "",
             "Names (prepare)",
@@ -297,8 +299,8 @@ class TestChanges:
             *(f"      {line}" for line in diff.splitlines()),
             "  apply: file /etc/0 on h3",
         ]
-        brief = [click.unstyle(line) for line in changes.lines(found, {"prepare": "Names"}, diffs=False)]
+        brief = [click.unstyle(line) for line in changes.format_changes(found, {"prepare": "Names"}, diffs=False)]
         assert brief[2:] == ["  apply: file /etc/0 on 3 hosts"]
 
     def test_resources_that_are_up_to_date_are_not_changes(self) -> None:
-        assert list(changes.lines(report(host("h1", Status.OK, Status.FAILED)), {}, diffs=True)) == []
+        assert list(changes.format_changes(report(host("h1", Status.OK, Status.FAILED)), {}, diffs=True)) == []

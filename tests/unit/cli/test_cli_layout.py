@@ -5,9 +5,9 @@ import sys
 import click
 import pytest
 
-from mesosctl.cli.layout import columns
+from mesosctl.cli.layout import format_columns
 from mesosctl.cli.output.run_log import VerboseLog
-from mesosctl.cli.screen import wrapped
+from mesosctl.cli.screen import wrap_text
 from mesosctl.model.report import Result, Status
 
 ROW = ("h1", "192.0.2.11:22", "ecdsa-sha2-nistp256", "SHA256:" + "x" * 43, "the inventory")
@@ -17,7 +17,7 @@ ROW = ("h1", "192.0.2.11:22", "ecdsa-sha2-nistp256", "SHA256:" + "x" * 43, "the 
 def test_a_wide_row_continues_on_a_second_line(monkeypatch, width, count):
     monkeypatch.setenv("COLUMNS", str(width))
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
-    lines = list(columns([ROW]))
+    lines = list(format_columns([ROW]))
     assert len(lines) == count
     assert max(map(len, lines)) <= width
     assert "".join(lines) == "  ".join(ROW)
@@ -25,13 +25,13 @@ def test_a_wide_row_continues_on_a_second_line(monkeypatch, width, count):
 
 def test_a_row_stays_one_line_in_a_pipe(monkeypatch, capsys):
     monkeypatch.setenv("COLUMNS", "20")
-    assert list(columns([ROW])) == ["  ".join(ROW)]
+    assert list(format_columns([ROW])) == ["  ".join(ROW)]
 
 
 def test_colours_take_no_room_and_commands_stay_whole(monkeypatch):
     monkeypatch.setenv("COLUMNS", "20")
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
-    text = wrapped(f"{click.style('not green', fg='red')}, so run `mesosctl doctor --limit h1` now")
+    text = wrap_text(f"{click.style('not green', fg='red')}, so run `mesosctl doctor --limit h1` now")
     assert click.unstyle(text) == "not green, so run\n  `mesosctl doctor --limit h1`\n  now"
 
 

@@ -14,7 +14,7 @@ from mesosctl.cli.setup import check
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inspection import status
 from mesosctl.model.report import HostFailure, HostReport, Result, StageResult, Status
 from mesosctl.operations import workflow
@@ -42,7 +42,7 @@ def writes(monkeypatch):
     def run_steps(run, steps, mode, inputs):
         found.append(mode.write)
         if mode.write:
-            vault.keep(run.cluster)
+            vault.store_vault(run.cluster)
         result = Result(resource=f"archive {HOME}", status=Status.CHANGED if mode.write else Status.PENDING)
         run.report.run_id, run.report.hosts = (
             "1",
@@ -53,7 +53,7 @@ def writes(monkeypatch):
     monkeypatch.setattr("mesosctl.engine.run.time", Mock(monotonic=lambda: 0.0))
     monkeypatch.setattr(socket.socket, "connect", Mock(side_effect=AssertionError("no host may be contacted")))
     monkeypatch.setattr(workflow, "run_steps", run_steps)
-    monkeypatch.setattr(secure, "_give_data", Mock())
+    monkeypatch.setattr(secure, "_update_zookeeper_acls", Mock())
     return found
 
 
@@ -62,9 +62,9 @@ def master(monkeypatch, writes):
     found = Mock()
     found.agent.return_value = found.find.return_value = Agent("S1", "a1", "", True, "DRAINED")
     monkeypatch.setattr(ClusterApis, "master", lambda site: found)
-    monkeypatch.setattr(Drain, "_read", lambda _: {})
+    monkeypatch.setattr(Drain, "_fetch_workloads", lambda _: {})
     monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
-    monkeypatch.setattr(Drain, "_plan", lambda *_: Moves(AGENT, (Move("/db", ("t",), 1, 1, "why"),), ("spark",)))
+    monkeypatch.setattr(Drain, "_make_plan", lambda *_: Moves(AGENT, (Move("/db", ("t",), 1, 1, "why"),), ("spark",)))
     return found
 
 
@@ -162,8 +162,8 @@ def test_export_and_import(document):
 
 
 def test_backup_and_restore(document, writes, monkeypatch):
-    monkeypatch.setattr(znodes, "connected", lambda cluster: nullcontext())
-    monkeypatch.setattr(trees, "read", lambda *_: Data({}, {}, {}))
+    monkeypatch.setattr(znodes, "open_zookeeper", lambda cluster: nullcontext())
+    monkeypatch.setattr(trees, "read_all", lambda *_: Data({}, {}, {}))
     monkeypatch.setattr(ClusterApis, "agent_reports", lambda *_: [])
     saved = document(f"backup file {PHRASE}")
     assert saved["contents"]["apps"] == []
@@ -220,7 +220,7 @@ def test_secure_names_the_next_step(switch, cli, writes):
 
 
 def test_nothing_to_finalize(document, writes, monkeypatch):
-    monkeypatch.setattr(status, "gather", lambda run: Mock(hosts=[]))
+    monkeypatch.setattr(status, "gather_status", lambda run: Mock(hosts=[]))
     found = document("upgrade --finalize -y")
     assert (found["action"], found["counts"]["changed"], writes) == ("finalize", 0, [])
 
@@ -231,9 +231,11 @@ def test_an_unreachable_host_may_hold_an_upgrade(cli, writes, monkeypatch, comma
         run.report.hosts["a1"].failure = HostFailure(cause="unreachable", message="no route to a1")
         return Mock(hosts=[])
 
-    monkeypatch.setattr(status, "gather", gather)
+    monkeypatch.setattr(status, "gather_status", gather)
     monkeypatch.setattr(
-        upgrade, "former", lambda run: upgrade.Former(releases={}, zookeepers={}, packages={}, obstacles=[])
+        upgrade,
+        "gather_former_version",
+        lambda run: upgrade.Former(releases={}, zookeepers={}, packages={}, obstacles=[]),
     )
     printed = "".join(cli(f"{command} -y", 1))
     assert "no route to a1" in printed
@@ -243,7 +245,7 @@ def test_an_unreachable_host_may_hold_an_upgrade(cli, writes, monkeypatch, comma
 
 def test_a_dry_run_of_check_repairs_nothing(cli, writes, monkeypatch):
     finding = Problem("names", ("m1",), "unknown")
-    monkeypatch.setattr(check, "_look", lambda session: ([finding], {"m1": assumed("debian")}))
+    monkeypatch.setattr(check, "_run_checks", lambda session: ([finding], {"m1": make_typical_facts("debian")}))
     cli("check --fix --dry-run --yes", 2)
     assert writes == [False]
 

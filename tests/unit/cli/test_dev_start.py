@@ -14,7 +14,7 @@ def test_an_interrupted_start_removes_containers_from_the_engine_in_use(tmp_path
     cleaned_sockets = []
     docker_socket = str(tmp_path / "docker.sock")
     monkeypatch.setattr(dev, "state_home", lambda: tmp_path)
-    monkeypatch.setattr(dev, "reachable_socket", lambda: docker_socket)
+    monkeypatch.setattr(dev, "find_reachable_socket", lambda: docker_socket)
     monkeypatch.setattr(dev, "_spawn", interrupt)
     monkeypatch.setattr(dev, "remove_containers", lambda path, _work_dir: cleaned_sockets.append(path))
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from mesosctl.support.text import duration
+from mesosctl.support.text import format_duration
 
 
 @pytest.mark.parametrize(
@@ -19,8 +19,8 @@ from mesosctl.support.text import duration
     ],
 )
 def test_a_duration_is_rounded_to_two_units(seconds, text):
-    assert duration(seconds) == text
+    assert format_duration(seconds) == text
 
 
 def test_tenths_are_shown_only_below_a_minute():
-    assert [duration(seconds, tenths=True) for seconds in (3.24, 59.97, 100)] == ["3.2 s", "1 min", "1 min 40 s"]
+    assert [format_duration(seconds, tenths=True) for seconds in (3.24, 59.97, 100)] == ["3.2 s", "1 min", "1 min 40 s"]

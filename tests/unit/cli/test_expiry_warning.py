@@ -13,7 +13,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 
 from mesosctl.cli import main
-from mesosctl.support.expiry import HOST, Expiry, ending_soon
+from mesosctl.support.expiry import HOST, Expiry, find_expiring
 from tests.authority import Authority
 
 
@@ -68,7 +68,7 @@ def test_the_warning_begins_90_days_ahead_and_leaves_the_output_alone(tmp_path, 
 def test_the_earliest_date_is_not_claimed_for_other_hosts(days, end):
     now = datetime(2030, 1, 1, tzinfo=UTC)
     of_host = {host: [Expiry(HOST, int(now.timestamp()) + left * 86400)] for host, left in (("a1", 10), ("a2", days))}
-    (ending,) = ending_soon(of_host, now)
+    (ending,) = find_expiring(of_host, now)
     assert (ending.hosts, ending.message) == (("a1", "a2"), f"the certificate expires in 10 days, on {end}")
 
 

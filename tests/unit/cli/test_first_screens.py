@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 import pytest
 
-from mesosctl.cli.screen import fitted
+from mesosctl.cli.screen import wrap_message
 from mesosctl.model import origins
 from mesosctl.resources.types import Account, Archive, Block, Directory, File, Link, Packages, Service
 from mesosctl.transport import TransportError
@@ -87,7 +87,7 @@ def test_the_first_plan_fits_a_screen_and_names_what_it_replaces(mesosctl, hosts
 
 
 def test_defaults_that_are_left_out_are_mentioned_only_while_a_host_is_new(mesosctl, hosts, monkeypatch):
-    monkeypatch.setattr(origins, "notes", lambda left_out: ["left out"])
+    monkeypatch.setattr(origins, "describe_left_out", lambda left_out: ["left out"])
     assert "note: left out" in mesosctl("bootstrap --yes").err
     for host in hosts.values():
         host.facts = replace(host.facts, enabled=frozenset({"docker"}))
@@ -96,9 +96,11 @@ def test_defaults_that_are_left_out_are_mentioned_only_while_a_host_is_new(mesos
 
 def test_wrapping_keeps_commands_and_quoted_source_whole(capsys, monkeypatch):
     sit_at_a_terminal(monkeypatch)
-    assert fitted("word " * 12 + "run: mesosctl bootstrap --limit h1").endswith(":\n  mesosctl bootstrap --limit h1")
+    assert wrap_message("word " * 12 + "run: mesosctl bootstrap --limit h1").endswith(
+        ":\n  mesosctl bootstrap --limit h1"
+    )
     source = f"  masters: [{'a, ' * 30}]\n            ^"
-    assert fitted(source) == source
+    assert wrap_message(source) == source
 
 
 def test_status_does_not_call_hosts_down_that_want_a_password(mesosctl, hosts, monkeypatch):

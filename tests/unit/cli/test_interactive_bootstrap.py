@@ -107,9 +107,11 @@ def test_installed_and_silent_hosts_do_not_keep_a_running_cluster_from_being_rep
 
 
 def test_masters_outside_the_limit_get_no_logins_from_a_run_that_is_refused(mesosctl, hosts, monkeypatch):
-    monkeypatch.setattr(agent_logins, "masters_to_tell", lambda context: [context.cluster.host("m1")])
+    monkeypatch.setattr(agent_logins, "find_masters_to_update", lambda context: [context.cluster.host("m1")])
     monkeypatch.setattr(agent_logins.shared_login, "knows_logins", lambda facts: True)
-    monkeypatch.setattr(safety_checks, "judge", lambda *_, **__: [Problem("danger", ("a1",), "data is lost", "do not")])
+    monkeypatch.setattr(
+        safety_checks, "run_checks", lambda *_, **__: [Problem("danger", ("a1",), "data is lost", "do not")]
+    )
     Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
     assert "[danger]" in mesosctl("bootstrap --yes --limit a1", 4).err
     assert hosts.written == []

@@ -20,7 +20,7 @@ from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import docker, image, machine, user_image
 from mesosctl.lab.docker import DockerEngine
-from mesosctl.lab.inventory import inventory_text, roles
+from mesosctl.lab.inventory import assign_roles, render_lab_inventory
 from mesosctl.lab.state import LabState
 from mesosctl.model import Role
 from tests import needs
@@ -57,7 +57,7 @@ def host_key() -> str:
     [(1, [1], [1]), (2, [1], [2]), (3, [1, 2, 3], [1, 2, 3]), (4, [1, 2, 3], [4]), (5, [1, 2, 3], [4, 5])],
 )
 def test_roles_of_a_lab(hosts: int, servers: list[int], agents: list[int]) -> None:
-    given = roles(hosts)
+    given = assign_roles(hosts)
     assert len(given) == hosts
     for role in (Role.ZOOKEEPER, Role.MASTER, Role.MARATHON):
         assert [number for number, has in enumerate(given, 1) if role in has] == servers
@@ -72,7 +72,7 @@ def test_inventory_loads_and_says_what_was_meant(tmp_path: Path, count: int) -> 
     private.parent.mkdir()
     private.touch()
     path = tmp_path / "inventory.yaml"
-    path.write_text(inventory_text("lab-1", addresses, keys, private))
+    path.write_text(render_lab_inventory("lab-1", addresses, keys, private))
 
     cluster = load_inventory(path)
 
@@ -80,7 +80,7 @@ def test_inventory_loads_and_says_what_was_meant(tmp_path: Path, count: int) -> 
     assert {host.name: host.address for host in cluster.hosts} == addresses
     assert {host.name: list(host.host_keys) for host in cluster.hosts} == keys
     assert {(host.ssh.user, host.ssh.key) for host in cluster.hosts} == {("root", private)}
-    assert [host.roles for host in cluster.hosts] == [frozenset(each) for each in roles(count)]
+    assert [host.roles for host in cluster.hosts] == [frozenset(each) for each in assign_roles(count)]
 
 
 def test_mirror_of_a_debian_machine_is_taken_over(tmp_path: Path) -> None:
@@ -89,7 +89,7 @@ def test_mirror_of_a_debian_machine_is_taken_over(tmp_path: Path) -> None:
     (tmp_path / "apt/sources.list.d/foreign.list").write_text("deb https://apt.vendor.example bookworm main\n")
     (tmp_path / "apt/sources.list.d/debian.sources").write_text(SOURCES)
 
-    source = debian.package_source(tmp_path)
+    source = debian.find_package_source(tmp_path)
 
     assert source.sources_list.splitlines() == [
         "deb https://mirror.corp/debian bookworm main",
@@ -108,7 +108,7 @@ def test_mirror_in_the_one_line_form(tmp_path: Path) -> None:
         "deb [arch=amd64] http://m.corp/debian trixie-updates main\n"
         "deb http://m.corp/sec trixie-security main\n"
     )
-    source = debian.package_source(tmp_path)
+    source = debian.find_package_source(tmp_path)
     assert (source.archive, source.security) == ("http://m.corp/debian", "http://m.corp/sec")
 
 
@@ -116,7 +116,7 @@ def test_another_system_uses_the_public_mirror(tmp_path: Path) -> None:
     (tmp_path / "apt").mkdir()
     (tmp_path / "os-release").write_text("ID=ubuntu\nID_LIKE=debian\n")
     (tmp_path / "apt/sources.list").write_text("deb http://archive.ubuntu.example/ubuntu noble-updates main\n")
-    source = debian.package_source(tmp_path)
+    source = debian.find_package_source(tmp_path)
     assert (source.archive, source.security) == (debian.ARCHIVE, debian.SECURITY)
 
 
@@ -127,42 +127,42 @@ def test_each_release_has_its_own_images_and_suites() -> None:
         "deb http://a trixie-updates main",
         "deb http://s trixie-security main",
     ]
-    assert not set(image.tags(old).values()) & set(image.tags(new).values())
+    assert not set(image.compute_tags(old).values()) & set(image.compute_tags(new).values())
 
 
 def test_image_changes_with_its_recipe(monkeypatch: pytest.MonkeyPatch) -> None:
     source = debian.PackageSource("http://a", "http://s", "")
-    first = image.tags(source)
-    assert image.tags(source) == first
-    assert image.tags(debian.PackageSource("http://b", "http://s", "")) != first
+    first = image.compute_tags(source)
+    assert image.compute_tags(source) == first
+    assert image.compute_tags(debian.PackageSource("http://b", "http://s", "")) != first
 
     monkeypatch.setattr(image, "BAKED_PACKAGES", [*image.BAKED_PACKAGES, "tinyproxy"])
-    second = image.tags(source)
+    second = image.compute_tags(source)
     assert second[lab.ImageKind.PLAIN] == first[lab.ImageKind.PLAIN]
     assert second[lab.ImageKind.BAKED] != first[lab.ImageKind.BAKED]
 
     monkeypatch.setattr(image, "SERVER_PACKAGES", [*image.SERVER_PACKAGES, "nano"])
-    assert image.tags(source)[lab.ImageKind.BAKED] != second[lab.ImageKind.BAKED]
+    assert image.compute_tags(source)[lab.ImageKind.BAKED] != second[lab.ImageKind.BAKED]
 
 
 def test_name_servers_on_loopback_are_looked_behind(tmp_path: Path) -> None:
     stub, real = tmp_path / "stub", tmp_path / "real"
     stub.write_text("nameserver 127.0.0.53\noptions edns0\n")
-    assert machine.resolv_conf([stub, real]) == ""
+    assert machine.read_usable_resolv_conf([stub, real]) == ""
     real.write_text("nameserver 10.1.1.1\nsearch corp\n")
-    assert machine.resolv_conf([stub, real]) == "nameserver 10.1.1.1\nsearch corp"
+    assert machine.read_usable_resolv_conf([stub, real]) == "nameserver 10.1.1.1\nsearch corp"
 
 
 def test_kernel_limits_the_number_of_hosts(tmp_path: Path) -> None:
     (tmp_path / "limit").write_text("128\n")
-    assert machine.host_limit(tmp_path / "limit") == 14
+    assert machine.read_host_limit(tmp_path / "limit") == 14
 
 
 def test_key_is_private_and_stays(tmp_path: Path) -> None:
     state = LabState(tmp_path / "labs/x")
-    public = state.public_key()
+    public = state.ensure_public_key()
     assert public.startswith("ssh-ed25519 ")
-    assert state.public_key() == public
+    assert state.ensure_public_key() == public
     assert state.key.stat().st_mode & 0o777 == 0o600
     assert state.directory.stat().st_mode & 0o777 == 0o700
 
@@ -226,7 +226,7 @@ def test_an_engine_ends_when_its_start_is_interrupted(monkeypatch: pytest.Monkey
     # not the sleep of the whole process: other threads of the tests use it
     monkeypatch.setattr(docker, "time", SimpleNamespace(monotonic=time.monotonic, sleep=interrupt))
     with pytest.raises(KeyboardInterrupt):
-        docker._start(lambda text: None)
+        docker._start_own_engine(lambda text: None)
     assert started[0].wait(10) == -signal.SIGTERM
 
 
@@ -325,4 +325,4 @@ def test_hosts_do_not_share_the_cpu_time_of_one_process(
     driver: str, options: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(DockerEngine, "run", lambda self, *arguments: driver)
-    assert DockerEngine().share_of_cpu() == options
+    assert DockerEngine().make_cpu_share_options() == options

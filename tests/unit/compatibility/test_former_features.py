@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.distribution import bundled
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.model.distribution import Platform
 from mesosctl.operations.upgrade import features
 from mesosctl.tasks.earlier_releases.feature_modules import FEATURE_MODULES
@@ -39,7 +39,9 @@ def told(tmp_path: Path, key: str) -> set[str]:
         "zookeeper": f"{tmp_path}/none",
         **features.script_variables(),
     }
-    program = f'S={tmp_path} n=N; tell() {{ echo "$n $*"; }}\n' + script("operations/upgrade/rollback.sh", variables)
+    program = f'S={tmp_path} n=N; tell() {{ echo "$n $*"; }}\n' + render_script(
+        "operations/upgrade/rollback.sh", variables
+    )
     lines = subprocess.check_output(["sh", "-c", program], text=True).splitlines()
     return {line.split()[2] for line in lines if line.startswith(f"N {key} ")}
 
@@ -47,21 +49,21 @@ def told(tmp_path: Path, key: str) -> set[str]:
 def test_a_release_has_what_it_lists_whatever_its_modules(tmp_path):
     listed = "# trash\njobs  unlike names\ningress_policy\n"
     lacked = lacked_by(tmp_path, {features.LIST: listed, FEATURE_MODULES["users"]: ""})
-    assert lacked == set(features.names()) - {"jobs", "ingress_policy"}
+    assert lacked == set(features.list_names()) - {"jobs", "ingress_policy"}
 
 
 @pytest.mark.parametrize("folder", ["", "shared/"], ids=["before 0.5", "0.5"])
 def test_a_release_without_a_list_has_the_features_of_its_modules(tmp_path, folder):
-    assert lacked_by(tmp_path, {f"{folder}logins.py": ""}) == set(features.names()) - {"users"}
+    assert lacked_by(tmp_path, {f"{folder}logins.py": ""}) == set(features.list_names()) - {"users"}
 
 
 def test_the_list_keeps_the_features_of_earlier_releases():
-    assert FEATURE_MODULES.keys() <= set(features.names())
+    assert FEATURE_MODULES.keys() <= set(features.list_names())
 
 
 def test_hosts_get_the_list_with_the_runtime():
     platform = Platform(interpreter="/usr/bin/python3", python=(3, 11), architecture="x86_64", libc="glibc 2.36")
-    assert f"{SITE_PACKAGES}/mesosctl/{features.LIST}" in bundled.entries(platform, {})
+    assert f"{SITE_PACKAGES}/mesosctl/{features.LIST}" in bundled.collect_entries(platform, {})
 
 
 def test_credentials_that_were_added_removed_or_changed_are_told_without_their_secrets(tmp_path):

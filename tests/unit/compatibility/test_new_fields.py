@@ -8,7 +8,7 @@ import pytest
 
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.upgrade import features
-from mesosctl.operations.upgrade.new_fields import casualties, unfinished_changes
+from mesosctl.operations.upgrade.new_fields import find_casualties, find_unfinished_changes
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from tests.unit.compatibility.stored_names import outline
 
@@ -27,7 +27,9 @@ def test_every_new_field_has_a_user_here() -> None:
 
 def test_a_rollback_names_who_uses_a_new_field() -> None:
     assert [
-        field for field, user in USERS.items() if not casualties(user, lacks=features.names(), keeps_names=True)
+        field
+        for field, user in USERS.items()
+        if not find_casualties(user, lacks=features.list_names(), keeps_names=True)
     ] == []
 
 
@@ -40,10 +42,10 @@ def test_a_rollback_names_who_uses_a_new_field() -> None:
     ],
 )
 def test_a_rollback_to_0_4_names_who_gives_a_check_a_host(user: Listing) -> None:
-    assert [group.ids for group in casualties(user, lacks={"hostnames"}, keeps_names=True)] == [["/a"]]
+    assert [group.ids for group in find_casualties(user, lacks={"hostnames"}, keeps_names=True)] == [["/a"]]
 
 
 def test_a_rollback_names_who_is_still_growing() -> None:
     residents = [Resident(id=app, app=app, incarnation=1, stopped=False, resizing=app == "/a") for app in ("/a", "/b")]
-    assert [group.ids for group in unfinished_changes(residents, lacks={"resizing"})] == [["/a"]]
-    assert not list(unfinished_changes(residents, lacks={"moves"}))
+    assert [group.ids for group in find_unfinished_changes(residents, lacks={"resizing"})] == [["/a"]]
+    assert not list(find_unfinished_changes(residents, lacks={"moves"}))

@@ -40,7 +40,7 @@ def answer_of(notes: Path) -> PrintedValues:
     head = f"""S={notes} _conf={notes} marathon={notes}; note() {{ printf 'n %s %s\\n' "$1" "$2"; }}\n"""
     answer = PrintedValues("n")
     for line in subprocess.check_output(["sh", "-c", head + scripts], text=True).splitlines():
-        answer.line(line)
+        answer.add_line(line)
     return answer
 
 
@@ -92,7 +92,7 @@ def test_a_master_has_the_passwords_of_the_control_machine(site: Path) -> None:
     secrets, state = vault.parse(stored.encode()), ClusterState(site / "state")
     assert secrets.passwords["operator"] == state.password.read_text().strip()
     assert secrets.trusted.startswith(state.authorities.read_text())
-    assert not recorded.lost(json.loads(stored), json.loads(vault.for_masters(secrets)))
+    assert not recorded.lost(json.loads(stored), json.loads(vault.format_for_masters(secrets)))
 
 
 @pytest.mark.parametrize(("host", "address"), [("h1", H1), ("h3", H3)])

@@ -70,7 +70,7 @@ def test_a_backup_or_export_sets_up_a_new_control_machine(
     assert (opened.data is None) == (name == "state.export")
 
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
-    control_machine.apply(list(control_machine.changes(opened, inventory)), opened, inventory)
+    control_machine.apply(list(control_machine.plan_import(opened, inventory)), opened, inventory)
     cluster = read(inventory).cluster
     assert cluster
     assert cluster.proxy.password
@@ -85,11 +85,11 @@ def test_a_backup_holds_apps_tasks_agents_and_settings(release: str) -> None:
     path = recorded.FOLDER / release / "cluster.backup"
     data = contents.read(sealed.read(path), PASSPHRASE, path).data
     assert data
-    assert list(trees.apps(data)) == ["/web"]
-    assert trees.tasks(data) == {"/web": 2}
-    assert len(trees.agents(data)) == 1
-    assert json.loads(trees.settings(data)["weight of store"]) == {"role": "store", "weight": 2.5}
-    assert trees.interrupted(data) is None
+    assert list(trees.list_app_versions(data)) == ["/web"]
+    assert trees.count_running_tasks(data) == {"/web": 2}
+    assert len(trees.list_agent_ids(data)) == 1
+    assert json.loads(trees.list_master_settings(data)["weight of store"]) == {"role": "store", "weight": 2.5}
+    assert trees.find_interrupted_restore(data) is None
 
 
 @pytest.mark.parametrize("rotating", [False, True])
@@ -111,11 +111,11 @@ def test_secrets_keep_every_key_when_they_are_written_again(release: str, rotati
 def test_a_control_machine_keeps_its_keys_and_its_audit_log(release: str, tmp_path: Path) -> None:
     cluster = cluster_with(recorded.unpack(release, "state.json.gz", tmp_path))
     stored = json.loads(recorded.content(release, "state.json.gz"))
-    in_use = keys.ensure(cluster)
+    in_use = keys.ensure_keys(cluster)
     assert in_use.operator_public.split()[:2] == stored["id_ed25519.pub"].split()[:2]
     assert in_use.node_public.split()[:2] == stored["nodes_ed25519.pub"].split()[:2]
     assert in_use.replaced.splitlines() == stored["replaced_keys"].splitlines() != []
-    runs = list(audit.records(cluster))
+    runs = list(audit.read_runs(cluster))
     assert {run["action"] for run in runs} == {"bootstrap", "start-cluster", "keys rotate", "proxy set"}
     assert {(run["user"], run["result"]) for run in runs} == {("root@control.example", "ok")}
     assert runs[-1]["changes"]["file /etc/profile.d/proxy.sh"] == ["h1"]
@@ -169,7 +169,7 @@ def test_changes_to_a_host_can_be_undone(host: RecordedHost) -> None:
 
 
 def test_an_upgrade_of_a_host_can_be_rolled_back(host: RecordedHost) -> None:
-    host.run(former_version.bring_back(["mesos-master"])[:1], Mode(write=True))
+    host.run(former_version.make_restore_commands(["mesos-master"])[:1], Mode(write=True))
     settings = (host.root / "usr/local/etc/mesos/mesos-master-env.sh").read_text()
     assert "MESOS_work_dir" in settings
     assert "offer_timeout" not in settings, "the upgrade added it"
@@ -197,6 +197,6 @@ def test_the_audit_reads_a_hosts_log_of_changes(host: RecordedHost) -> None:
         connection=lambda _: SimpleNamespace(run=execute),
         on_hosts=lambda _, hosts, work: work(*hosts),
     )
-    *_, upgrade, bootstrap = audit.from_hosts(run)
+    *_, upgrade, bootstrap = audit.read_host_logs(run)
     assert (upgrade["action"], upgrade["user"]) == ("upgrade", "root@control.example")
     assert bootstrap["changes"] == {"file /usr/local/etc/mesos/mesos-master-env.sh": ["h1"]}

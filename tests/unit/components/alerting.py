@@ -7,14 +7,14 @@ from typing import Any
 
 import yaml
 
-from mesosctl.facts import assumed
-from mesosctl.inventory.initial import initial, targets
+from mesosctl.facts import make_typical_facts
+from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster
 from mesosctl.resources.types import File
 from mesosctl.tasks.monitoring import service as monitoring_service
 
-DEBIAN = assumed("debian")
+DEBIAN = make_typical_facts("debian")
 LOGIN = {"username": "alerts", "password": "mail-s3cret 🔑"}
 MAIL = {"to": ["ops@example.com"], "from": "alerts@example.com", "server": "smtp.example.com:587", **LOGIN}
 PROXY = {
@@ -28,7 +28,7 @@ PROXY = {
 
 def inventory(alerts: Any, *, secure: bool = True, proxy: Any = None, **monitoring: Any) -> dict[str, Any]:
     """That of `init`, with two monitoring hosts."""
-    document = yaml.safe_load(initial("c", targets(["m1=10.0.0.1", "p1=10.0.0.2"]), secure=secure))
+    document = yaml.safe_load(generate_inventory("c", parse_given_hosts(["m1=10.0.0.1", "p1=10.0.0.2"]), secure=secure))
     for host in document["hosts"].values():
         host["roles"] = [*host["roles"], "monitoring"]
     return document | {"monitoring": {"alerts": alerts, **monitoring}, "proxy": proxy}

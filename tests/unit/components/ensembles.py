@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.model import Cluster, Host, Role, Zookeeper
 from mesosctl.problems import Problem
 from mesosctl.tasks import safety_checks
 
-NEW = assumed("debian")
+NEW = make_typical_facts("debian")
 DATA = "/var/lib/zookeeper"
 WRITTEN = DataDirectory(
     path=DATA, snapshots=True, logs=True, commits=True, identity="1:1", owner="zookeeper:zookeeper", mount="/"
@@ -38,7 +38,7 @@ def member(number: int, ensemble: list[int], mode: str = "follower", **its: obje
 
 
 def found(declared: Cluster, facts: dict[int, Facts]) -> list[Problem]:
-    refusals = safety_checks.refusals(declared, {f"z{number}": its for number, its in facts.items()})
+    refusals = safety_checks.find_refusals(declared, {f"z{number}": its for number, its in facts.items()})
     assert all(refusal.text and refusal.fix for refusal in refusals)
     return refusals
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.model import Keys, Secret
 
 KEYS = Keys(
@@ -15,4 +15,4 @@ KEYS = Keys(
 
 
 def facts_of(family: str) -> Facts:
-    return dataclasses.replace(assumed(family), homes={"root": "/root", "deploy": "/home/deploy"})
+    return dataclasses.replace(make_typical_facts(family), homes={"root": "/root", "deploy": "/home/deploy"})

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from mesosctl.facts import assumed, network
+from mesosctl.facts import make_typical_facts, network
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.identity import ClusterRecord, IdentityFacts
 from mesosctl.facts.mesos import Configured, MesosFacts
@@ -12,7 +12,7 @@ from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import learned
-from mesosctl.model.private_files import state_folder, write_private
+from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks.firewall import rules
@@ -21,7 +21,7 @@ from mesosctl.tasks.mesos.agent_identity import Fate
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from mesosctl.tasks.network import hosts_file
 from mesosctl.tasks.safety_checks import agents, machines
-from mesosctl.tasks.safety_checks.network import of_addresses
+from mesosctl.tasks.safety_checks.network import check_addresses
 from mesosctl.transport.endpoint import Endpoints
 
 MASTER, AGENT = "10.0.0.11", "10.0.0.21"
@@ -57,8 +57,8 @@ def host(*addresses, resolves=None, machine=None, hostname="box"):
     ]
     answer = PrintedValues("n")
     for line in lines:
-        answer.line(f"n {line}")
-    return replace(assumed("debian"), hostname=hostname, network=network.read(answer))
+        answer.add_line(f"n {line}")
+    return replace(make_typical_facts("debian"), hostname=hostname, network=network.read(answer))
 
 
 def installed(facts, *known_as, servers=(), agent=None, **of_mesos):
@@ -81,7 +81,7 @@ def addresses(cluster):
 
 
 def lines_of_hosts_file(cluster):
-    [block] = hosts_file.resources(cluster, cluster.hosts[0], assumed("debian"))
+    [block] = hosts_file.resources(cluster, cluster.hosts[0], make_typical_facts("debian"))
     return [line.split() for line in block.content.splitlines() if not line.startswith("#")]
 
 
@@ -98,9 +98,9 @@ def test_hosts_with_names_advertise_the_addresses_that_the_others_resolve(listin
     assert master_flags(cluster, first)["ip"] == MASTER
     assert (agent_flags(cluster, second)["ip"], agent_flags(cluster, second)["hostname"]) == (AGENT, agent)
     assert {agent, AGENT} == set(cluster.vault.certified(agent).names)
-    assert not list(of_addresses(cluster, facts))
+    assert not list(check_addresses(cluster, facts))
     assert not lines_of_hosts_file(cluster)
-    assert Endpoints(cluster).of(second).address == agent
+    assert Endpoints(cluster).resolve(second).address == agent
 
 
 @pytest.mark.parametrize(
@@ -140,7 +140,7 @@ def test_the_nat_adapter_that_all_virtual_machines_have_is_no_choice(listing):
         ("ip-127-0-0-1-2201", MASTER),
         ("ip-127-0-0-1-2202", AGENT),
     ]
-    assert [Endpoints(cluster).of(one).port for one in cluster.hosts] == [2201, 2202]
+    assert [Endpoints(cluster).resolve(one).port for one in cluster.hosts] == [2201, 2202]
 
 
 def test_forwarded_ports_work_with_hosts_too(tmp_path):
@@ -149,7 +149,7 @@ def test_forwarded_ports_work_with_hosts_too(tmp_path):
     cluster, _ = surveyed(load_inventory(tmp_path / "inventory.yaml"), host(MASTER), host(AGENT))
 
     assert addresses(cluster) == [MASTER, AGENT]
-    assert [(Endpoints(cluster).of(one).port) for one in cluster.hosts] == [2201, 2202]
+    assert [(Endpoints(cluster).resolve(one).port) for one in cluster.hosts] == [2201, 2202]
 
 
 def test_a_public_name_of_a_host_that_was_not_reached_at_first_is_pinned_later(listing):
@@ -160,12 +160,12 @@ def test_a_public_name_of_a_host_that_was_not_reached_at_first_is_pinned_later(l
 
 def test_a_name_that_leads_to_a_lost_address_is_refused(listing):
     cluster = listing(MASTER, "a.corp", f"lost_hosts: [{AGENT}]\n")
-    [refusal] = of_addresses(*surveyed(cluster, host(MASTER, resolves=DNS), host(AGENT)))
+    [refusal] = check_addresses(*surveyed(cluster, host(MASTER, resolves=DNS), host(AGENT)))
     assert refusal.hosts == ("a.corp",)
 
 
 def test_a_host_that_cannot_list_its_addresses_gets_the_one_of_our_login(listing):
-    bare = replace(assumed("debian"), network=network.NetworkFacts(login_address=AGENT))
+    bare = replace(make_typical_facts("debian"), network=network.NetworkFacts(login_address=AGENT))
     assert addresses(surveyed(listing(MASTER, "prod-a"), host(MASTER), bare)[0]) == [MASTER, AGENT]
 
 
@@ -176,19 +176,19 @@ def test_a_network_that_no_other_host_is_on_is_no_choice(listing):
 
 def test_a_choice_is_refused_with_lines_that_settle_it(listing):
     facts = host(MASTER, "192.168.7.11"), host(AGENT, "192.168.7.21")
-    [refusal] = of_addresses(*surveyed(listing("prod-m", "203.0.113.5"), *facts))
+    [refusal] = check_addresses(*surveyed(listing("prod-m", "203.0.113.5"), *facts))
     assert (refusal.id, refusal.hosts) == ("host-address", ("prod-m", "203.0.113.5"))
 
     pasted = "".join(line.removeprefix("    ") + "\n" for line in refusal.fix.splitlines()[1:])
     cluster, by_name = surveyed(listing("prod-m", "203.0.113.5", pasted), *facts)
     assert addresses(cluster) == [MASTER, AGENT]
-    assert not list(of_addresses(cluster, by_name))
-    assert Endpoints(cluster).of(cluster.hosts[1]).address == "203.0.113.5"
+    assert not list(check_addresses(cluster, by_name))
+    assert Endpoints(cluster).resolve(cluster.hosts[1]).address == "203.0.113.5"
 
 
 def test_a_given_address_that_the_host_lacks_is_refused(listing):
     cluster = listing(MASTER, "prod-a", "host_settings: {prod-a: {address: 10.0.0.99}}\n")
-    [refusal] = of_addresses(*surveyed(cluster, host(MASTER), host(AGENT)))
+    [refusal] = check_addresses(*surveyed(cluster, host(MASTER), host(AGENT)))
     assert f"prod-a: {{address: {AGENT}}}" in refusal.fix
 
 
@@ -201,14 +201,14 @@ def test_two_hosts_cannot_be_given_one_address(listing, settings):
 def test_only_a_cluster_of_one_host_uses_loopback(listing):
     alone, facts = surveyed(listing("localhost", "localhost"), host(MASTER))
     assert addresses(alone) == ["127.0.0.1"]
-    assert not list(of_addresses(alone, facts))
+    assert not list(check_addresses(alone, facts))
 
     grown = learned.apply_to(listing("localhost", AGENT), alone.origins.learned)
     assert addresses(surveyed(grown, host(MASTER), host(AGENT))[0]) == [MASTER, AGENT]
 
 
 def test_loopback_of_a_silent_master_is_not_given_to_an_agent(listing):
-    [refusal] = of_addresses(*surveyed(listing("localhost", AGENT), None, host(AGENT)))
+    [refusal] = check_addresses(*surveyed(listing("localhost", AGENT), None, host(AGENT)))
     assert (refusal.id, refusal.hosts) == ("host-address", ("localhost",))
 
 
@@ -225,13 +225,13 @@ def test_a_host_follows_its_name_but_stays_while_the_name_server_is_down(listing
 
 def test_the_firewall_admits_a_new_host_outside_the_run_at_the_address_of_its_name(listing):
     cluster, _ = surveyed(listing(MASTER, "a.corp"), host(MASTER, resolves=DNS), None)
-    assert rules.addresses(cluster, cluster.hosts[1]) == [AGENT]
+    assert rules.list_source_addresses(cluster, cluster.hosts[1]) == [AGENT]
 
 
 def test_commands_without_a_survey_have_the_addresses_of_the_last_one(listing):
     cluster, _ = surveyed(listing("prod-m", "203.0.113.5"), host(MASTER), host(AGENT))
     state = ClusterState(cluster.state_dir)
-    with state_folder(state):
+    with lock_state_folder(state):
         write_private(state.learned, learned.as_text(cluster.origins.learned))
 
     assert addresses(listing("prod-m", "203.0.113.5")) == [MASTER, AGENT]
@@ -254,7 +254,10 @@ def test_a_successor_at_a_forwarded_port_renames_no_host(listing):
     cluster.path.write_bytes(text)
 
     after = load_inventory(cluster.path)
-    assert [(one.name, Endpoints(after).of(one).port) for one in after.hosts] == [("203.0.113.5", 2201), ("a2", 2202)]
+    assert [(one.name, Endpoints(after).resolve(one).port) for one in after.hosts] == [
+        ("203.0.113.5", 2201),
+        ("a2", 2202),
+    ]
 
 
 def test_another_way_in_does_not_change_a_certificate(listing):
@@ -274,7 +277,7 @@ def test_a_successor_does_not_get_the_address_of_the_host_that_it_replaces(listi
 
 def test_one_machine_under_two_spellings_is_refused(listing):
     machine = host(MASTER, resolves=DNS)
-    [refusal] = machines.listed_twice(*surveyed(listing(MASTER, "m.corp"), machine, machine))
+    [refusal] = machines.find_duplicate_machines(*surveyed(listing(MASTER, "m.corp"), machine, machine))
     assert (refusal.id, refusal.hosts, refusal.may_be_accepted) == ("host-twice", ("m.corp",), False)
 
 
@@ -289,9 +292,9 @@ class TestClusterOfAnEarlierRelease:
 
         assert addresses(cluster) == ["m.corp", "a.corp"]
         assert not {"ip", "advertise_ip"} & agent_flags(cluster, cluster.hosts[1]).keys()
-        assert "LIBPROCESS_SSL_VERIFY_IPADD" not in security.variables(cluster, "/etc")
-        assert rules.addresses(cluster, cluster.hosts[1]) == [AGENT]
-        assert not list(of_addresses(cluster, by_name))
+        assert "LIBPROCESS_SSL_VERIFY_IPADD" not in security.tls_variables(cluster, "/etc")
+        assert rules.list_source_addresses(cluster, cluster.hosts[1]) == [AGENT]
+        assert not list(check_addresses(cluster, by_name))
 
     def test_a_server_outside_the_run_keeps_its_name(self, listing):
         cluster, _ = surveyed(listing("m.corp", "a.corp"), None, self.facts("a.corp", AGENT, AGENT))
@@ -305,7 +308,9 @@ class TestClusterOfAnEarlierRelease:
         assert addresses(cluster) == [MASTER, AGENT]
         assert (flags["advertise_ip"], "ip" in flags) == (AGENT, False)
         assert "LIBPROCESS_SSL_VERIFY_IPADD" not in flags
-        assert agent_identity.reconfiguration(cluster, cluster.hosts[1], by_name["a.corp"], flags).fate is Fate.STAYS
+        assert (
+            agent_identity.plan_reconfiguration(cluster, cluster.hosts[1], by_name["a.corp"], flags).fate is Fate.STAYS
+        )
 
     def test_an_agent_below_masters_with_addresses_gets_its_address_into_its_certificate(self, listing):
         master = installed(host(MASTER, resolves=DNS), MASTER)
@@ -321,9 +326,9 @@ class TestAgentAtANewAddress:
         moved = installed(host(self.NEW), AGENT, agent=flags, registered_as=AGENT, **of_mesos)
         cluster, facts = surveyed(listing(MASTER, entry), host(MASTER), moved)
         agent = cluster.hosts[1]
-        fate = agent_identity.reconfiguration(cluster, agent, moved, agent_flags(cluster, agent)).fate
+        fate = agent_identity.plan_reconfiguration(cluster, agent, moved, agent_flags(cluster, agent)).fate
         moves = {"agent-identity", "agent-containers"}
-        return fate, [refusal for refusal in agents.refusals(cluster, facts) if refusal.id in moves]
+        return fate, [refusal for refusal in agents.find_refusals(cluster, facts) if refusal.id in moves]
 
     def test_it_gets_a_new_id_if_it_is_empty(self, listing):
         assert self.judged(listing, self.NEW) == (Fate.RENEWED, [])
@@ -344,7 +349,7 @@ class TestAgentAtANewAddress:
         flags = {"hostname": "a.corp", "ip": AGENT}
         moved = installed(host(self.NEW, *kept), AGENT, agent=flags, registered_as="a.corp", tasks=("web.1",))
         cluster, facts = surveyed(listing(MASTER, "a.corp"), host(MASTER, resolves={"a.corp": self.NEW}), moved)
-        assert [one.id for one in agents.refusals(cluster, facts) if one.id == "agent-containers"] == refused
+        assert [one.id for one in agents.find_refusals(cluster, facts) if one.id == "agent-containers"] == refused
 
     def test_it_can_then_take_its_new_name(self, listing):
         assert self.judged(listing, self.NEW, {"hostname": AGENT, "ip": self.NEW}) == (Fate.STAYS, [])

@@ -14,12 +14,12 @@ import yaml
 
 from mesosctl.cli import main
 from mesosctl.errors import ExitCode
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import alert_delivery
 from mesosctl.model import Cluster, Role
 from mesosctl.resources.types import FileReverted, ServiceRemoved
-from mesosctl.settings.references import masks
+from mesosctl.settings.references import list_secret_texts
 from mesosctl.tasks import ports
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.monitoring import alertmanager, component, configuration, programs
@@ -46,7 +46,7 @@ def test_alertmanager_runs_only_with_receivers_and_is_removed_without_them(tmp_p
     cluster = load(tmp_path, None)
     host = cluster.host("m1")
     assert not [path for path, file in files(cluster).items() if "alertmanager" in path + file.content]
-    assert [port.number for port in ports.of_role(cluster, Role.MONITORING)] == [9090]
+    assert [port.number for port in ports.list_role_ports(cluster, Role.MONITORING)] == [9090]
     resources = monitoring_service.resources(cluster, host, replace(DEBIAN, enabled=frozenset({alertmanager.SERVICE})))
     assert ServiceRemoved(name=alertmanager.SERVICE, manager="systemd") in resources
     written = files(load(tmp_path, WEBHOOK)).keys() - files(cluster).keys()
@@ -58,7 +58,7 @@ def test_urls_and_passwords_are_masked_and_only_in_private_files(tmp_path: Path,
     cluster = load(tmp_path, {"webhooks": ["env:HOOK"], "mail": MAIL}, proxy=PROXY)
     (file,) = (file for file in files(cluster).values() if "s3cret" in file.content)
     assert (file.path, file.mode, file.secret) == (alertmanager.CONFIGURATION, "0640", True)
-    assert {"https://hooks.example.com/hook-s3cret", LOGIN["password"]} <= set(masks(cluster))
+    assert {"https://hooks.example.com/hook-s3cret", LOGIN["password"]} <= set(list_secret_texts(cluster))
 
 
 def test_webhooks_use_the_proxy_of_their_scheme_unless_no_proxy_covers_them(tmp_path: Path) -> None:
@@ -92,7 +92,7 @@ def test_protected_alertmanagers_share_an_identity_and_get_all_alerts(tmp_path: 
     assert first[configuration.ALERTS_PASSWORD].content != first[configuration.METRICS_PASSWORD].content
     (own,) = yaml.safe_load(first[configuration.CONFIGURATION].content)["alerting"]["alertmanagers"]
     assert own["static_configs"] == [{"targets": ["10.0.0.1:9093"]}, {"targets": ["10.0.0.2:9093"]}]
-    rules = [(port.number, port.callers, port.for_users) for port in ports.of_role(cluster, Role.MONITORING)]
+    rules = [(port.number, port.callers, port.for_users) for port in ports.list_role_ports(cluster, Role.MONITORING)]
     assert rules == [(number, {Role.MONITORING}, False) for number in (9090, 9093, 9094)]
 
 
@@ -138,7 +138,7 @@ def test_receivers_need_a_host_with_the_role_and_tls_for_several(tmp_path: Path,
 
 def test_alertmanager_that_is_missing_or_too_old_is_refused(tmp_path: Path) -> None:
     cluster = load(tmp_path, WEBHOOK)
-    for facts in (assumed("redhat"), replace(DEBIAN, os_id="ubuntu", os_version="22.04")):
+    for facts in (make_typical_facts("redhat"), replace(DEBIAN, os_id="ubuntu", os_version="22.04")):
         assert any(
             "monitoring.alertmanager" in each.fix for each in programs.refusals(cluster, cluster.hosts[0], facts)
         )
@@ -172,7 +172,10 @@ def test_log_keeps_the_reason_of_a_failure_but_not_the_token(tmp_path: Path, err
     ):
         logged = subprocess.check_output(["bash", "-c", f"{functions}\nredact"], input=line, text=True)
         assert "s3cret" not in logged
-        assert (alertmanager.reason("webhook", [logged]), alertmanager.reason("email", [logged])) == (reason, "")
+        assert (
+            alertmanager.find_failure_reason("webhook", [logged]),
+            alertmanager.find_failure_reason("email", [logged]),
+        ) == (reason, "")
 
 
 @pytest.mark.parametrize(
@@ -192,10 +195,10 @@ def test_monitoring_is_unhealthy_while_alerts_cannot_be_sent(tmp_path, status_li
         f"alertmanager_failures {json.dumps(failures)}",
         'alertmanager_error integration=email[0] msg="Notify attempt failed" err="535 wrong password"',
     ):
-        answer.line(f"n {line}")
+        answer.add_line(f"n {line}")
     state = component.read(answer)
     statuses = [HostStatus(host=name, standings={Role.MONITORING: state}) for name in ("m1", "p1")]
-    assert [each.text for each in component.problems(state)] == ([problem] if problem else [])
+    assert [each.text for each in component.find_delivery_problems(state)] == ([problem] if problem else [])
     assert component.judge(load(tmp_path, WEBHOOK), statuses).healthy is not bool(problem)
 
 
@@ -215,7 +218,7 @@ def test_test_alert_is_delivered_once_both_webhooks_have_accepted_it(
             'alertmanager_notifications_failed_total{integration="email"} 1e+06',
         ]
     )
-    assert alert_delivery.verdict(change, "webhook", 2) is delivered
+    assert alert_delivery.judge_delivery(change, "webhook", 2) is delivered
 
 
 def test_alert_test_without_receivers_says_what_to_set(tmp_path: Path, capsys) -> None:

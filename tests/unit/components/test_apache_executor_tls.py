@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Mesos, MesosAgent, Role, Tls
 from mesosctl.resources.program import APPLY, Mode, compile_program
 from mesosctl.resources.types import Command, FileReverted
@@ -39,7 +39,7 @@ def cluster(tmp_path: Path) -> Cluster:
 
 def run(cluster: Cluster, mode: Mode, state: Path) -> str:
     """What came of the files."""
-    found = executor_tls.files(cluster, cluster.hosts[0], f"{cluster.mesos.prefix}/etc/mesos")
+    found = executor_tls.build_file_resources(cluster, cluster.hosts[0], f"{cluster.mesos.prefix}/etc/mesos")
     program = compile_program(found, mode, nonce="n", step_timeout=9).replace("/var/lib/mesosctl", str(state))
     done = subprocess.run(["sh"], input=program, capture_output=True, text=True, check=False)
     return [line for line in done.stdout.splitlines() if line.startswith("n 0 ")][-1].split(" ", 2)[2]
@@ -115,7 +115,7 @@ def test_variables_of_the_inventory_are_added(cluster: Cluster) -> None:
 def test_the_bundled_runtime_needs_none(cluster: Cluster) -> None:
     bundled = replace(cluster, distribution="bundled")
     assert "executor_environment_variables" not in agent_flags(bundled, HOST)
-    found = configuration.resources(bundled, HOST, assumed("debian"))
+    found = configuration.resources(bundled, HOST, make_typical_facts("debian"))
     path = f"{cluster.mesos.prefix}/etc/mesos/{executor_tls.KEY}"
     assert FileReverted(path=path) in found
     assert not any(isinstance(item, Command) for item in found)

@@ -23,7 +23,7 @@ def fetched(
     monkeypatch.setattr(apt_key, "FOLDER", str(folder))
     source, path = folder / "offered", folder / "mesos.asc"
     source.write_bytes(content)
-    key = apt_key.signing_key(CLUSTER, "key", address=str(source), path=str(path), revert="")
+    key = apt_key.install_signing_key(CLUSTER, "key", address=str(source), path=str(path), revert="")
     assert subprocess.run(["sh", "-c", key.check], check=False).returncode
     program = key.apply.replace("/usr/lib/apt/apt-helper download-file", "cp")
     done = subprocess.run(["sh", "-c", program], capture_output=True, text=True, check=False)
@@ -63,7 +63,9 @@ def test_an_expired_key_is_replaced_once_a_renewed_one_is_offered(
     path.write_bytes((data / "expired.asc").read_bytes())
 
     def run(part: str, offered: str) -> tuple[int, bool]:
-        key = apt_key.signing_key(CLUSTER, "key", address=str(data / offered), path=str(path), revert="", renews=True)
+        key = apt_key.install_signing_key(
+            CLUSTER, "key", address=str(data / offered), path=str(path), revert="", renews=True
+        )
         program = getattr(key, part).replace("/usr/lib/apt/apt-helper download-file", "cp")
         done = subprocess.run(["sh", "-c", program], capture_output=True, text=True, check=False)
         return done.returncode, done.stdout.startswith("note: the key has expired")

@@ -4,19 +4,19 @@ import json
 from dataclasses import replace
 from pathlib import Path
 
-from mesosctl.facts import assumed
-from mesosctl.inspection.check.defaults import ignored_secrets
+from mesosctl.facts import make_typical_facts
+from mesosctl.inspection.check.defaults import check_ignored_secrets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Role
 from mesosctl.resources.types import File
 from mesosctl.security import vault
-from mesosctl.security.secured import secured
+from mesosctl.security.secured import apply_vault
 from mesosctl.tasks.ingress import service as ingress
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.mesos import logins, security
 from mesosctl.tasks.mesos.python import runs_bundled
 
-DEBIAN = assumed("debian")
+DEBIAN = make_typical_facts("debian")
 ASKED = "ingress: [a]\nmarathon: {secrets: true}\n"
 OWN_MARATHON = replace(DEBIAN, mesos=replace(DEBIAN.mesos, present={"marathon": "apache"}))
 
@@ -45,16 +45,16 @@ def test_both_run_from_the_bundled_release_if_asked_for():
 
 def test_another_marathon_has_neither():
     cluster = cluster_with(ASKED)
-    (refusal,) = ingress.refusals(cluster, cluster.host("m"), OWN_MARATHON)
-    assert any(ignored_secrets(cluster, {"m": OWN_MARATHON}))
-    assert not any(ignored_secrets(cluster, {"m": DEBIAN}))
+    (refusal,) = ingress.find_refusals(cluster, cluster.host("m"), OWN_MARATHON)
+    assert any(check_ignored_secrets(cluster, {"m": OWN_MARATHON}))
+    assert not any(check_ignored_secrets(cluster, {"m": DEBIAN}))
     assert refusal.id == "ingress-system"
     assert "--secret_keys" not in written(marathon.resources(cluster, cluster.host("m"), OWN_MARATHON))
 
 
 def test_the_ingress_does_not_get_the_administrators_password():
     cluster = cluster_with(ASKED)
-    cluster = secured(cluster, vault.add_missing_secrets(None, cluster))
+    cluster = apply_vault(cluster, vault.add_missing_secrets(None, cluster))
     assert [role for role in logins.FILES if logins.flags(cluster, role)] == [Role.MARATHON]
     assert cluster.vault.passwords["operator"] not in written(ingress.resources(cluster, cluster.host("a"), DEBIAN))
 
@@ -62,6 +62,6 @@ def test_the_ingress_does_not_get_the_administrators_password():
 def test_a_rotation_gives_masters_only_the_passwords_in_use():
     cluster = cluster_with("")
     before = vault.add_missing_secrets(None, cluster)
-    cluster = secured(cluster, vault.with_successor(before, cluster))
+    cluster = apply_vault(cluster, vault.add_new_generation(before, cluster))
     entries = json.loads(security.files(cluster, cluster.host("m"))["credentials"])["credentials"]
     assert {entry["principal"]: entry["secret"] for entry in entries} == before.passwords

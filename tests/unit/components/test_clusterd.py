@@ -9,8 +9,8 @@ import pytest
 
 from mesosctl.distribution.offline import requirements
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import Facts, assumed
-from mesosctl.inspection.check.all_checks import findings
+from mesosctl.facts import Facts, make_typical_facts
+from mesosctl.inspection.check.all_checks import run_all_checks
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Severity
@@ -19,7 +19,7 @@ from mesosctl.tasks import ports, safety_checks
 from mesosctl.tasks.mesos import configuration, os_packages, package, service
 from mesosctl.tasks.mesos.flags import agent_flags
 
-DEBIAN = assumed("debian")
+DEBIAN = make_typical_facts("debian")
 UBUNTU = replace(DEBIAN, os_id="ubuntu", os_version="24.04", os_codename="noble")
 TRIXIE = replace(DEBIAN, os_version="13", os_codename="trixie")
 MIRRORED = "distribution: {name: clusterd, mirror: https://mirror.example.com/a/}"
@@ -38,7 +38,11 @@ def loaded(folder: Path, *lines: str) -> Cluster:
     [
         (DEBIAN, "https://mirror.example.com/a/Debian/ bookworm main", "aventer-mesos"),
         (UBUNTU, "https://mirror.example.com/a/Ubuntu/noble noble main", "aventer-mesos"),
-        (replace(assumed("redhat"), os_version="9.4"), "https://mirror.example.com/a/CentOS/9/$basearch/", "mesos"),
+        (
+            replace(make_typical_facts("redhat"), os_version="9.4"),
+            "https://mirror.example.com/a/CentOS/9/$basearch/",
+            "mesos",
+        ),
     ],
 )
 def test_each_system_gets_its_own_repository(tmp_path: Path, facts: Facts, source: str, name: str) -> None:
@@ -49,7 +53,9 @@ def test_each_system_gets_its_own_repository(tmp_path: Path, facts: Facts, sourc
 
 
 def test_a_bundle_takes_the_repository_of_its_system(tmp_path: Path) -> None:
-    repositories = requirements.repositories(loaded(tmp_path, MIRRORED), requirements.named("ubuntu:24.04", "x86_64"))
+    repositories = requirements.list_extra_repositories(
+        loaded(tmp_path, MIRRORED), requirements.parse_system("ubuntu:24.04", "x86_64")
+    )
     assert [each.address for each in repositories] == ["https://mirror.example.com/a/Ubuntu/noble noble main"]
 
 
@@ -85,7 +91,7 @@ def test_every_source_gets_the_flags_whose_defaults_fail(tmp_path: Path, line: s
 
 def test_a_system_without_packages_needs_a_mirror(tmp_path: Path) -> None:
     def refused(line: str, facts: Facts) -> list[str]:
-        return [refusal.id for refusal in safety_checks.refusals(loaded(tmp_path, line), {"h": facts})]
+        return [refusal.id for refusal in safety_checks.find_refusals(loaded(tmp_path, line), {"h": facts})]
 
     assert refused("distribution: clusterd", TRIXIE) == ["clusterd-system"]
     assert refused("distribution: clusterd", UBUNTU) == refused(MIRRORED, TRIXIE) == []
@@ -106,7 +112,7 @@ def test_clusterd_wants_the_cgroups_that_apache_cannot_use(
     tmp_path: Path, distribution: str, installed: bool, cgroup: str, severity: Severity
 ) -> None:
     facts = {"h": replace(DEBIAN, clusterd=installed, cgroup=cgroup)}
-    results = findings(loaded(tmp_path, f"distribution: {distribution}"), facts, {})
+    results = run_all_checks(loaded(tmp_path, f"distribution: {distribution}"), facts, {})
     assert [result.severity for result in results if result.id == "cgroups"] == [severity]
 
 
@@ -130,5 +136,5 @@ def test_the_agents_unit_creates_its_control_group(tmp_path: Path, lines: list[s
 
 
 def test_marathon_may_reach_the_agents_only_where_it_reads_logs_from_them(tmp_path: Path) -> None:
-    assert Role.MARATHON in ports.of_role(loaded(tmp_path, MIRRORED), Role.AGENT)[0].callers
-    assert Role.MARATHON not in ports.of_role(loaded(tmp_path), Role.AGENT)[0].callers
+    assert Role.MARATHON in ports.list_role_ports(loaded(tmp_path, MIRRORED), Role.AGENT)[0].callers
+    assert Role.MARATHON not in ports.list_role_ports(loaded(tmp_path), Role.AGENT)[0].callers

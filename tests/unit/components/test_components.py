@@ -12,7 +12,7 @@ import yaml
 
 import mesosctl
 from mesosctl import tasks
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import GIVEN_ROLES, Role
 from mesosctl.operations.upgrade import features
@@ -24,7 +24,7 @@ from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.system import needrestart
 
 ROOT = Path(mesosctl.__file__).parents[1]
-FACTS = assumed("debian")
+FACTS = make_typical_facts("debian")
 WITH_PROGRAM = [component for component in COMPONENTS if component.program]
 WITH_LOGIN = [component for component in WITH_PROGRAM if component.program.login]
 
@@ -72,18 +72,18 @@ def test_every_program_of_the_runtime_belongs_to_one_component():
 @for_all(COMPONENTS)
 class TestComponent:
     def test_its_stage_runs_its_service(self, component, cluster):
-        in_stage = tasks.resources_of(tasks.stage(component.stage), cluster, cluster.hosts[0], FACTS)
+        in_stage = tasks.resources_of(tasks.get_stage(component.stage), cluster, cluster.hosts[0], FACTS)
         assert component.service in [resource.name for resource in in_stage if isinstance(resource, Service)]
 
     def test_the_node_exporter_watches_its_unit(self, component, cluster):
-        monitoring = tasks.resources_of(tasks.stage("monitoring"), cluster, cluster.hosts[0], FACTS)
+        monitoring = tasks.resources_of(tasks.get_stage("monitoring"), cluster, cluster.hosts[0], FACTS)
         files = [resource for resource in monitoring if isinstance(resource, File)]
         (unit,) = [file for file in files if file.path.endswith("/mesos-node-exporter.service")]
         watched = re.search(r"unit-include=(\S+)", unit.content)[1]
         assert re.fullmatch(watched, f"{component.service}.service")
 
     def test_its_first_port_is_that_of_its_service(self, component, cluster):
-        assert all(port.program == component.service for port in ports.of_role(cluster, component.role)[:1])
+        assert all(port.program == component.service for port in ports.list_role_ports(cluster, component.role)[:1])
 
     def test_needrestart_leaves_it_alone_unless_it_may_restart(self, component, cluster):
         [file] = needrestart.resources(cluster, cluster.hosts[0], replace(FACTS, needrestart=True))
@@ -103,7 +103,7 @@ class TestComponent:
             assert "/proc belongs to the operating system" in [error.message for error in loaded(**setting).errors], key
 
     def test_rollback_names_it_if_a_release_lacks_it(self, component, cluster):
-        assert bool(component.rollback_loss(cluster)) is (component.role in features.names())
+        assert bool(component.rollback_loss(cluster)) is (component.role in features.list_names())
 
     def test_it_has_acceptance_checks(self, component):
         suite = ROOT / "mesosctl" / "verify" / "suite"
@@ -127,8 +127,8 @@ def test_a_login_is_on_its_host_and_known_to_marathon_and_no_user_can_take_it(co
     secured = loaded(secure=True).cluster
     host, login = secured.hosts[0], component.program.login
     name = login.name_on(host)
-    in_stage = tasks.resources_of(tasks.stage(component.stage), secured, host, FACTS)
-    credential = f"{name}:{secured.vault.derived_passwords(name)[0]}"
+    in_stage = tasks.resources_of(tasks.get_stage(component.stage), secured, host, FACTS)
+    credential = f"{name}:{secured.vault.derive_passwords(name)[0]}"
     assert any(credential in file.content for file in in_stage if isinstance(file, File) and file.secret)
 
     [of_marathon] = [file for file in logins.resources(secured, host, FACTS) if "marathon" in file.path]
@@ -162,7 +162,7 @@ def test_a_host_that_loses_all_roles_loses_the_service_and_its_unit(component, c
     ],
 )
 def test_ansible_removes_only_what_no_role_of_the_host_has_applied(cluster, roles, modules):
-    assert components.removing_lost_roles(replace(cluster.hosts[0], roles=frozenset(roles))) == modules
+    assert components.list_removal_modules(replace(cluster.hosts[0], roles=frozenset(roles))) == modules
 
 
 @for_all(COMPONENTS)
@@ -187,7 +187,7 @@ class TestAnsibleRole:
         assert f"`{component.group}`" in (ROOT / page).read_text()
 
     def test_it_applies_modules_in_the_order_of_bootstrap_and_ends_with_its_stage(self, component):
-        modules, of_stage = self.modules(component), list(tasks.stage(component.stage).components)
+        modules, of_stage = self.modules(component), list(tasks.get_stage(component.stage).components)
         assert modules == [name for name in tasks.COMPONENT_NAMES if name in modules]
         assert modules[-len(of_stage) :] == of_stage
 
@@ -199,7 +199,7 @@ class TestAnsibleRole:
         assert unit_path(component) in [file.path for file in files]
 
     def test_it_restarts_in_the_same_turns_as_bootstrap(self, component):
-        stage, variables = tasks.stage(component.stage), self.steps(component)[-1].get("vars", {})
+        stage, variables = tasks.get_stage(component.stage), self.steps(component)[-1].get("vars", {})
         one_at_a_time = stage.quorum_role or stage.rolling_role
         assert variables.get("common_stage") == (stage.name if one_at_a_time or stage.canary else None)
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.docker import AptSource, DockerFacts
 from mesosctl.model import Cluster, DockerSettings, Host, Role
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
@@ -17,7 +17,7 @@ from mesosctl.tasks.docker import repository as docker_repository
 
 AGENT = Host(name="a1", address="10.0.0.1", roles=frozenset({Role.AGENT}))
 CLUSTER = Cluster(name="c", path=Path("i"), state_dir=Path("s"), hosts=(AGENT,))
-DEBIAN, REDHAT = assumed("debian"), assumed("redhat")
+DEBIAN, REDHAT = make_typical_facts("debian"), make_typical_facts("redhat")
 CE = DockerFacts(path="/usr/bin/dockerd", package="docker-ce", package_version="5:24.0.7-1")
 IO = DockerFacts(path="/usr/sbin/dockerd", package="docker.io", package_version="20.10.24")
 STATIC = DockerFacts(path="/usr/local/bin/dockerd", version="28.0.1")
@@ -60,7 +60,7 @@ def test_an_engine_that_is_there_is_used(
     assert isinstance(found[-1], Service)
     repository = docker_repository.resources(with_source(source), AGENT, facts)
     assert any(isinstance(item, File) for item in repository) is (packages == CE_PACKAGES)
-    assert safety_checks.refusals(with_source(source), {"a1": facts}) == []
+    assert safety_checks.find_refusals(with_source(source), {"a1": facts}) == []
 
 
 @pytest.mark.parametrize(
@@ -108,7 +108,7 @@ def test_a_source_of_apt_that_is_there_is_used(source: AptSource, used: bool) ->
     found = docker_repository.resources(with_source("docker"), AGENT, facts)
     assert any(isinstance(item, File) for item in found) is not used
     assert any(isinstance(item, FileReverted) for item in found) is used
-    assert safety_checks.refusals(with_source("docker"), {"a1": facts}) == []
+    assert safety_checks.find_refusals(with_source("docker"), {"a1": facts}) == []
 
 
 @pytest.mark.parametrize(
@@ -121,10 +121,10 @@ def test_a_source_of_apt_that_is_there_is_used(source: AptSource, used: bool) ->
 )
 def test_engines_that_agents_cannot_use_are_refused(engine: DockerFacts, refusal: str, reason: str) -> None:
     facts = {"a1": replace(DEBIAN, docker_engine=engine)}
-    (found,) = safety_checks.refusals(with_source("docker"), facts)
+    (found,) = safety_checks.find_refusals(with_source("docker"), facts)
     assert (found.id, found.where) == (refusal, "a1")
     assert reason in found.text
-    assert safety_checks.refusals(with_source("none"), facts) == []
+    assert safety_checks.find_refusals(with_source("none"), facts) == []
 
 
 FROM_CENTOS_8 = replace(CE, ours=True, uses_centos_8_folder=True)

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import mesosctl
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.inventory.load import read_bytes
@@ -29,7 +29,9 @@ FILES = [
 def ids(more="", roles="zookeeper, master, agent", **facts):
     text = f"name: c\nhosts: {{h1: {{address: 192.0.2.1, roles: [{roles}]}}}}\n{more}"
     cluster = read_bytes(text.encode(), Path("inventory.yaml")).cluster
-    return [item.id for item in engine.resources(cluster, cluster.hosts[0], replace(assumed("debian"), **facts))]
+    return [
+        item.id for item in engine.resources(cluster, cluster.hosts[0], replace(make_typical_facts("debian"), **facts))
+    ]
 
 
 def test_the_setting_comes_after_the_engine_and_after_what_stops_containers_at_shutdown():
@@ -83,7 +85,7 @@ class Host:
         """The shell stands for the daemon's process, so `arguments` are on that one's command line."""
         script = f"""
             S=$PWD/state service=docker docker=$PWD/docker config=$PWD/daemon.json PATH=$PWD:$PATH
-            {restart.functions()}{containers.script("live_restore.sh").replace("/run/systemd/system", ".")}
+            {restart.read_restart_script()}{containers.read_script("live_restore.sh").replace("/run/systemd/system", ".")}
             place() {{ mv -f "$1" "$2"; }}
             label() {{ :; }}
             daemon_pid() {{ echo $$; }}
@@ -100,7 +102,7 @@ def test_the_file_is_as_before_once_the_setting_is_removed(tmp_path, before):
     assert host.run("! is_settled_for_good && turn_on_for_good && is_settled_for_good").returncode == 0
     assert host.is_on
     assert json.loads(host.text) == {**json.loads(before or "{}"), "live-restore": True}
-    predicted = live_restore.without_own_setting(OURS, host.text)
+    predicted = live_restore.strip_own_setting(OURS, host.text)
 
     assert host.run("remove_own_setting").returncode == 0
     assert (host.text, host.is_on) == (before, False)
@@ -116,7 +118,7 @@ def test_the_setting_is_removed_wherever_it_has_moved(tmp_path, edited):
 
     assert host.run("remove_own_setting").returncode == 0
     assert json.loads(host.text) == {key: value for key, value in json.loads(edited).items() if key != "live-restore"}
-    assert host.text == live_restore.without_own_setting(OURS, edited)
+    assert host.text == live_restore.strip_own_setting(OURS, edited)
 
 
 @pytest.mark.parametrize(

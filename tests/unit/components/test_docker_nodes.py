@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.proxy import ProxyFiles
@@ -24,9 +24,11 @@ EXCEPTIONS = NoProxy(hosts=("localhost", "10.9.9.9"))
 NODES = {"a1": "10.0.0.1", "node2.corp": "10.0.0.2"}
 RUNNING = DockerFacts(path="/usr/bin/dockerd", running=True, live_restore=True)
 SYSTEMS = {
-    "drop-in": replace(assumed("debian"), docker_engine=RUNNING),
-    "sysconfig": replace(assumed("redhat"), docker_engine=RUNNING, docker_unit_files=(docker_proxy.SYSCONFIG,)),
-    "init script": replace(assumed("debian"), docker_engine=RUNNING, init="script"),
+    "drop-in": replace(make_typical_facts("debian"), docker_engine=RUNNING),
+    "sysconfig": replace(
+        make_typical_facts("redhat"), docker_engine=RUNNING, docker_unit_files=(docker_proxy.SYSCONFIG,)
+    ),
+    "init script": replace(make_typical_facts("debian"), docker_engine=RUNNING, init="script"),
 }
 OTHER_NODES = {
     "joins": NODES | {"a3": "10.0.0.3"},
@@ -66,10 +68,10 @@ def test_other_nodes_are_written_and_wait_for_the_next_restart(facts, nodes):
     resources = planned(cluster(nodes), facts, written(cluster(), facts))
 
     assert not restarts_docker(resources)
-    assert resources.count(docker_nodes.announcement()) == 1
-    assert (docker_nodes.unit_reload("docker") in resources) is (facts.init == "systemd")
+    assert resources.count(docker_nodes.make_postponement_note()) == 1
+    assert (docker_nodes.reload_systemd("docker") in resources) is (facts.init == "systemd")
     for content in written(cluster(nodes), facts).values():
-        assert {*nodes, *nodes.values()} <= set(docker_nodes.exceptions_in(content))
+        assert {*nodes, *nodes.values()} <= set(docker_nodes.parse_no_proxy(content))
 
 
 @pytest.mark.parametrize("listed", ["10.0.0.1,10.0.0.2", "10.0.0.1,node2.corp,gone.corp"])
@@ -96,7 +98,7 @@ def test_the_files_of_release_0_5_are_replaced_without_a_restart(facts, listed):
 def test_any_other_change_restarts_docker_even_if_a_node_joins_too(facts, changes):
     resources = planned(cluster(OTHER_NODES["joins"], **changes), facts, written(cluster(), facts))
     assert restarts_docker(resources)
-    assert docker_nodes.announcement() not in resources
+    assert docker_nodes.make_postponement_note() not in resources
 
 
 def test_a_line_that_was_added_by_hand_is_removed_with_a_restart(facts):
@@ -106,7 +108,7 @@ def test_a_line_that_was_added_by_hand_is_removed_with_a_restart(facts):
 
 def test_a_second_run_announces_and_reloads_nothing(facts):
     resources = planned(cluster(), facts, written(cluster(), facts))
-    assert not {docker_nodes.announcement(), docker_nodes.unit_reload("docker")} & set(resources)
+    assert not {docker_nodes.make_postponement_note(), docker_nodes.reload_systemd("docker")} & set(resources)
 
 
 def test_a_revert_restarts_docker():
@@ -127,12 +129,12 @@ def test_a_revert_restarts_docker():
 )
 def test_proxy_show_excuses_only_nodes_that_wait(running, is_written, passes):
     answer = PrintedValues("-")
-    answer.line("- tool docker")
-    answer.line(f"- setting docker NoProxy {running}")
+    answer.add_line("- tool docker")
+    answer.add_line(f"- setting docker NoProxy {running}")
     for path, content in written(
-        cluster() if is_written else cluster(OTHER_NODES["leaves"]), assumed("debian")
+        cluster() if is_written else cluster(OTHER_NODES["leaves"]), make_typical_facts("debian")
     ).items():
-        answer.line(f"- docker_proxy {path} {base64.b64encode(content.encode()).decode()}")
+        answer.add_line(f"- docker_proxy {path} {base64.b64encode(content.encode()).decode()}")
 
     settings = proxy_settings.read(cluster(), cluster().host("a1"), answer)
     assert [setting.as_declared for setting in settings if setting.key == "NoProxy"] == [passes]

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.resources.types import Obstacle, Resource, Service
 from mesosctl.tasks.docker import restart as docker_restart
@@ -37,7 +37,7 @@ esac
 
 
 def resources(**changes: object) -> list[Resource]:
-    return docker_restart.resources(replace(assumed("debian"), docker_engine=replace(ENGINE, **changes)))  # type: ignore[arg-type]
+    return docker_restart.resources(replace(make_typical_facts("debian"), docker_engine=replace(ENGINE, **changes)))  # type: ignore[arg-type]
 
 
 def names(**changes: object) -> list[str]:
@@ -91,7 +91,7 @@ def test_docker_is_not_restarted_with_a_configuration_that_it_refuses(settings: 
     ],
 )
 def test_live_restore_joins_the_settings_of_the_operator(before: str, shell: str) -> None:
-    script = f"S=/nonexistent\n{docker_restart.functions()}\nwith_live_restore true"
+    script = f"S=/nonexistent\n{docker_restart.read_restart_script()}\nwith_live_restore true"
     done = subprocess.run([shell, "-c", script], input=before, capture_output=True, text=True, check=True)
     assert json.loads(done.stdout) == {**json.loads(before or "{}"), "live-restore": True}
 
@@ -116,7 +116,7 @@ class Host:
         """Run commands with the functions; the daemon understands what daemon.json says unless there is `deaf`."""
         script = f"""
             S=$PWD/state dirty= service=docker docker=$PWD/docker config=$PWD/etc/daemon.json
-            {docker_restart.functions()}
+            {docker_restart.read_restart_script()}
             place() {{ mv -f "$1" "$2"; }}
             label() {{ :; }}
             PATH=$PWD:$PATH

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Host, Role
 from mesosctl.operations.dependents import after, docker_tasks, listing
 from mesosctl.tasks.docker import containers, restart
@@ -34,7 +34,7 @@ def sh(tmp_path):
 
     def run(commands):
         script = f"""S=$PWD/state docker=$PWD/docker limit=60 manager=systemd agent=mesos-agent
-            {restart.functions()}{containers.functions("/work/")}{containers.script("tasks_restart.sh")}
+            {restart.read_restart_script()}{containers.build_shell_functions("/work/")}{containers.read_script("tasks_restart.sh")}
             daemon_pid() {{ echo 1; }}
             unit() {{ loaded=1 active=1; [ ! -e stop ] || active=; }}
             control() {{ echo "$2 $3" >>log; touch "$2"; }}
@@ -76,8 +76,10 @@ def listed(*task_ids):
 
 def watched(monkeypatch, answers, restart):
     monkeypatch.setattr(after, "POLL_SECONDS", 0)
-    monkeypatch.setattr(listing, "ask_in", lambda run, hosts: answers.pop(0))
-    run = SimpleNamespace(facts={"h1": assumed("debian")}, is_alive=bool, waiting=lambda host, what: nullcontext())
+    monkeypatch.setattr(listing, "fetch_in_run", lambda run, hosts: answers.pop(0))
+    run = SimpleNamespace(
+        facts={"h1": make_typical_facts("debian")}, is_alive=bool, waiting=lambda host, what: nullcontext()
+    )
     host = Host(name="h1", address="192.0.2.1", roles=frozenset({Role.AGENT}))
     return docker_tasks.restart_and_wait([host], run, host, restart)
 

@@ -14,11 +14,11 @@ import pytest
 
 from mesosctl import tasks
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import Facts, assumed, firewall
+from mesosctl.facts import Facts, firewall, make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.firewall import FirewallRule
-from mesosctl.inspection.check.all_checks import findings
-from mesosctl.inventory.initial import initial, targets
+from mesosctl.inspection.check.all_checks import run_all_checks
+from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import GIVEN_ROLES, Cluster, FirewallMode, Role, learned
 from mesosctl.model.addresses import AddressKind, ClusterAddress
@@ -28,7 +28,7 @@ from mesosctl.resources.types import Command
 from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import closing, edit, opening, rules
 from mesosctl.tasks.safety_checks.check import SurveyedRun
-from mesosctl.tasks.safety_checks.firewall import refusals
+from mesosctl.tasks.safety_checks.firewall import find_refusals
 from mesosctl.transport.http import HttpServer
 from tests import needs
 
@@ -54,13 +54,13 @@ def cluster_of(text: str = INVENTORY) -> Cluster:
 def facts_of(*lines: str) -> Facts:
     answer = PrintedValues("n")
     for line in lines:
-        answer.line(f"n {line}")
-    return replace(assumed("debian"), firewall=firewall.read(answer))
+        answer.add_line(f"n {line}")
+    return replace(make_typical_facts("debian"), firewall=firewall.read(answer))
 
 
 def missing(*lines: str, host: str = "m1", text: str = INVENTORY) -> list[FirewallRule]:
     cluster = cluster_of(text)
-    return rules.missing(cluster, cluster.host(host), facts_of(*lines))
+    return rules.list_missing_rules(cluster, cluster.host(host), facts_of(*lines))
 
 
 def test_the_documented_table_has_every_port() -> None:
@@ -68,14 +68,14 @@ def test_the_documented_table_has_every_port() -> None:
     rows = [
         f"| {port.span} | {port.what} | `{'.'.join(map(str, port.path))}` | "
         f"{', '.join(role for role in Role if role in port.callers)} | {'yes' if port.for_users else 'no'} |"
-        for port in ports.incoming(cluster, cluster.hosts[0])
+        for port in ports.list_incoming_ports(cluster, cluster.hosts[0])
     ]
     page = (Path(__file__).parents[3] / "docs/networks.md").read_text()
     assert re.findall(r"^\| \d.*", page, re.MULTILINE) == rows
 
 
 def test_init_manages_the_firewall_and_existing_inventories_do_not() -> None:
-    assert cluster_of(initial("c", targets(["10.0.0.1"]))).firewall is FirewallMode.MANAGED
+    assert cluster_of(generate_inventory("c", parse_given_hosts(["10.0.0.1"]))).firewall is FirewallMode.MANAGED
     assert missing(*UFW, text=INVENTORY.replace("firewall: managed\n", "")) == []
 
 
@@ -95,21 +95,21 @@ def test_looking_for_a_firewall_starts_no_program(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("active", [UFW, FIREWALLD])
 def test_internal_ports_are_opened_only_for_their_callers(active: tuple[str, ...]) -> None:
-    assert rules.summary(missing(*active)) == (
+    assert rules.summarize_rules(missing(*active)) == (
         "22, 2888, 3888 for 10.0.0.2; 2181 for 10.0.0.2, 10.0.0.3; 5050, 8080 for everybody"
     )
 
 
 def test_services_without_a_password_are_not_opened_for_everybody() -> None:
     text = INVENTORY.replace("secure: true\n", "")
-    assert rules.summary(missing(*UFW, host="a1", text=text)) == (
+    assert rules.summarize_rules(missing(*UFW, host="a1", text=text)) == (
         "22, 5051 for 10.0.0.1, 10.0.0.2; 31000-32000 for everybody"
     )
 
 
 def test_an_agent_opens_its_own_ranges() -> None:
     text = INVENTORY.replace("[agent]", '[agent], resources: {ports: "[80-80,4000-4100]"}')
-    assert rules.summary(missing(*UFW, host="a1", text=text)).endswith("5051, 80, 4000-4100 for everybody")
+    assert rules.summarize_rules(missing(*UFW, host="a1", text=text)).endswith("5051, 80, 4000-4100 for everybody")
 
 
 def test_addresses_are_spelled_as_the_firewall_lists_them() -> None:
@@ -118,7 +118,7 @@ def test_addresses_are_spelled_as_the_firewall_lists_them() -> None:
         entry="a1.example", ip="FD00:0::3", further_ips=("10.0.0.9", "127.0.1.1"), kind=AddressKind.NAME
     )
     cluster = learned.apply_to(cluster_of(text), Learned(places=(place,)))
-    assert rules.addresses(cluster, cluster.host("a1")) == ["fd00::3"]
+    assert rules.list_source_addresses(cluster, cluster.host("a1")) == ["fd00::3"]
 
 
 @pytest.mark.parametrize(
@@ -147,7 +147,7 @@ def test_a_denial_in_ufw_is_reported_and_not_replaced() -> None:
     lines = (*UFW, "ufw_rule deny tcp 2888 0.0.0.0/0 any 10.0.0.2 in comment=6e6f")
     assert "2888" not in {rule.ports for rule in missing(*lines)}
     cluster = cluster_of()
-    [(problem, _)] = opening.problems(cluster, cluster.host("m1"), facts_of(*lines))
+    [(problem, _)] = opening.find_firewall_problems(cluster, cluster.host("m1"), facts_of(*lines))
     assert problem == "ufw has a rule that denies 2888 for 10.0.0.2"
 
 
@@ -180,13 +180,13 @@ def test_a_firewalld_that_does_not_answer_fails_the_host() -> None:
 
 def test_ports_open_before_and_close_after_everything_that_uses_them() -> None:
     names = [name for stage in tasks.STAGES for name in stage.components]
-    assert "firewall" in tasks.stage("prepare").components
+    assert "firewall" in tasks.get_stage("prepare").components
     assert names[-1] == "firewall_cleanup"
 
 
 def test_firewall_cmd_is_called_twice_for_any_number_of_rules(tmp_path: Path) -> None:
     agents = "".join(f"  b{number}: {{address: 10.0.1.{number}, roles: [agent]}}\n" for number in range(1, 200))
-    program = edit.program("add_rules", missing(*FIREWALLD, text=INVENTORY + agents))
+    program = edit.build_program("add_rules", missing(*FIREWALLD, text=INVENTORY + agents))
     head = f'S={tmp_path} limit=1\ntimeout() {{ echo "$2"; }}\n'
     calls = subprocess.run(["sh"], input=head + program, capture_output=True, text=True, check=True).stdout
     assert calls.split() == ["firewall-cmd"] * 2
@@ -195,9 +195,12 @@ def test_firewall_cmd_is_called_twice_for_any_number_of_rules(tmp_path: Path) ->
 @pytest.mark.parametrize("mode", FirewallMode)
 def test_check_lists_all_blocked_ports_unless_bootstrap_will_open_them(mode: FirewallMode) -> None:
     cluster = replace(cluster_of(), firewall=mode)
-    probes = {(other.address, port.number): "silent" for other, port in ports.calls(cluster, cluster.host("m1"))}
+    probes = {
+        (other.address, port.number): "silent"
+        for other, port in ports.list_outgoing_connections(cluster, cluster.host("m1"))
+    }
     facts = {host.name: replace(facts_of(*UFW), port_probes=probes) for host in cluster.hosts}
-    results = {result.id: result for result in findings(cluster, facts, {}) if result.where == "m1"}
+    results = {result.id: result for result in run_all_checks(cluster, facts, {}) if result.where == "m1"}
     if mode is FirewallMode.MANAGED:
         assert results["node-ports"].severity is results["firewall"].severity is Severity.OK
     else:
@@ -224,7 +227,7 @@ COCKPIT = ("firewalld   services: cockpit ssh", "firewalld_service cockpit 9090"
 )
 def test_check_warns_of_an_internal_port_that_is_open_to_everybody(lines: tuple[str, ...], culprit: str | None) -> None:
     cluster = cluster_of(INVENTORY.replace("marathon], zookeeper_id: 1", "marathon, monitoring], zookeeper_id: 1"))
-    results = [result for result in findings(cluster, {"m1": facts_of(*lines)}, {}) if result.id == "firewall"]
+    results = [result for result in run_all_checks(cluster, {"m1": facts_of(*lines)}, {}) if result.id == "firewall"]
     warnings = [result.text for result in results if result.severity is not Severity.OK]
     message = f"{culprit} admits everybody to port 9090 (Prometheus), which is for the cluster only"
     assert warnings == ([message] if culprit else [])
@@ -238,7 +241,7 @@ def test_a_new_host_needs_the_firewalls_outside_the_limit(is_let_in: bool) -> No
     servers = {"m1": facts_of(*UFW, "firewall_added ufw - 5050 ::/0", *lines), "m2": facts_of()}
     survey = SurveyedRun(cluster=cluster, hosts=[cluster.host("a1")], facts={"a1": facts_of()}, servers=servers)
     expected = [] if is_let_in else ["the firewall of m1 does not admit a1 yet"]
-    assert [problem.text for problem in refusals(survey)] == expected
+    assert [problem.text for problem in find_refusals(survey)] == expected
 
 
 def test_a_rejected_request_suggests_ssh() -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.runtime.agent import group_accounts
 from mesosctl.runtime.agent.containerizer.login import find_login
@@ -75,7 +75,10 @@ def test_agents_and_marathon_get_the_flags_only_if_the_inventory_asks(tmp_path: 
 
 def test_an_agent_pulls_with_the_inventorys_logins_and_shows_none(tmp_path: Path) -> None:
     cluster = loaded(tmp_path, f"{LOGINS}mesos: {{prefix: {tmp_path}}}\n").cluster
-    resources = {name: configuration.resources(cluster, cluster.host(name), assumed("debian")) for name in ("m1", "a1")}
+    resources = {
+        name: configuration.resources(cluster, cluster.host(name), make_typical_facts("debian"))
+        for name in ("m1", "a1")
+    }
     files = {name: [each for each in resources[name] if "tr0ub" in getattr(each, "content", "")] for name in resources}
     [file] = files["a1"]
     assert (files["m1"], file.mode, file.secret, file.notify) == ([], "0600", True, ("mesos-agent",))

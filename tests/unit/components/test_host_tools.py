@@ -15,13 +15,13 @@ import pytest
 import mesosctl
 from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.create import BundleMaker
-from mesosctl.engine.scripts import script
-from mesosctl.facts import assumed
+from mesosctl.engine.scripts import render_script
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Role, Zookeeper
 from mesosctl.model.distribution import Tarball
 from mesosctl.resources.program import assemble
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.mesos.python import advice, python_of
+from mesosctl.tasks.mesos.python import choose_python, find_python_warning
 from mesosctl.tasks.packages import tools
 from mesosctl.tasks.system import needrestart
 
@@ -65,7 +65,7 @@ def test_every_program_that_hosts_may_lack_is_declared() -> None:
     ],
 )
 def test_only_missing_and_needed_tools_are_installed(family, missing, changes, packages) -> None:
-    facts = replace(assumed(family), missing_programs=frozenset(missing.split()))
+    facts = replace(make_typical_facts(family), missing_programs=frozenset(missing.split()))
     assert tools.missing_packages(replace(CLUSTER, **changes), facts) == packages
 
 
@@ -79,7 +79,7 @@ def test_a_bundle_is_unpacked_with_or_without_tar(tmp_path: Path, programs, mode
         member.size = 7
         archive.addfile(member, io.BytesIO(b"content"))
     body = [
-        script("operations/bundles/offline.sh", {}),
+        render_script("operations/bundles/offline.sh", {}),
         f"PATH={tmp_path}; untar {tmp_path} {flat} <{tmp_path}/archive\n",
     ]
     subprocess.run(["sh", "-s"], input=assemble(body, nonce="n", write=False), text=True, check=True)
@@ -101,21 +101,26 @@ def test_a_bundle_is_unpacked_with_or_without_tar(tmp_path: Path, programs, mode
 )
 def test_rhel_gets_a_maintained_python_and_keeps_an_installed_one(release, present, offered, package, is_poor) -> None:
     pythons = tuple((f"/usr/bin/python{version}", f"{version}.9") for version in present.split())
-    facts = replace(assumed("redhat"), os_version=release, pythons=pythons, offered_python=offered)
-    assert (python_of(facts).package, bool(advice(facts))) == (package, is_poor)
+    facts = replace(make_typical_facts("redhat"), os_version=release, pythons=pythons, offered_python=offered)
+    assert (choose_python(facts).package, bool(find_python_warning(facts))) == (package, is_poor)
 
 
 def test_a_pre_release_of_python_is_pointed_out() -> None:
-    facts = replace(assumed("debian"), os_id="ubuntu", os_version="22.04")
-    assert advice(facts) is None
-    assert advice(replace(facts, pythons=(("/usr/bin/python3.11", "3.11.0rc1"),)))[0] == "3.11.0rc1 is a pre-release"
+    facts = replace(make_typical_facts("debian"), os_id="ubuntu", os_version="22.04")
+    assert find_python_warning(facts) is None
+    assert (
+        find_python_warning(replace(facts, pythons=(("/usr/bin/python3.11", "3.11.0rc1"),)))[0]
+        == "3.11.0rc1 is a pre-release"
+    )
 
 
 @pytest.mark.needs("perl")  # needrestart reads its configuration with it
 def test_needrestart_leaves_the_clusters_services_alone() -> None:
-    assert needrestart.resources(CLUSTER, HOST, assumed("debian")) == []
+    assert needrestart.resources(CLUSTER, HOST, make_typical_facts("debian")) == []
     [file] = needrestart.resources(
-        CLUSTER, replace(HOST, roles=frozenset(Role), with_names=True), replace(assumed("debian"), needrestart=True)
+        CLUSTER,
+        replace(HOST, roles=frozenset(Role), with_names=True),
+        replace(make_typical_facts("debian"), needrestart=True),
     )
     units = [f"{component.service}.service" for component in COMPONENTS if component.role is not Role.MONITORING]
     program = file.content + 'for $u (@ARGV) { $u =~ $_ and print "$u " for keys %{$nrconf{override_rc}} }'
@@ -124,6 +129,6 @@ def test_needrestart_leaves_the_clusters_services_alone() -> None:
 
 @pytest.mark.parametrize(("extra", "pythons"), [((), [(3, 12), (3, 11)]), (("python3.11",), [(3, 11)])])
 def test_a_bundle_serves_new_and_installed_rhel_hosts(tmp_path: Path, extra, pythons) -> None:
-    system = requirements.complete(CLUSTER, requirements.named("rocky:9", "x86_64"), extra)
+    system = requirements.add_required_packages(CLUSTER, requirements.parse_system("rocky:9", "x86_64"), extra)
     assert {"tar", "gzip", "openssh-server"} <= {name for names in system.components.values() for name in names}
-    assert [platform.python for platform in BundleMaker(CLUSTER, [system], (), tmp_path)._platforms()] == pythons
+    assert [platform.python for platform in BundleMaker(CLUSTER, [system], (), tmp_path)._list_platforms()] == pythons

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.engine.scripts import script
-from mesosctl.facts import assumed, identity
+from mesosctl.engine.scripts import render_script
+from mesosctl.facts import identity, make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.identity import IdentityFacts
 from mesosctl.facts.mesos import MesosFacts
@@ -15,7 +15,7 @@ from mesosctl.inventory.load import load_inventory, read_bytes
 from mesosctl.model import Role
 from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks import identity as record
-from mesosctl.tasks.safety_checks.identity import refusals
+from mesosctl.tasks.safety_checks.identity import find_refusals
 from tests.unit.operations.every_operation import (
     OPERATIONS,
     changes_through,
@@ -28,7 +28,7 @@ from tests.unit.operations.every_operation import (
 
 __all__ = ["hosts", "master", "mesosctl"]  # fixtures
 
-NEW = assumed("debian")
+NEW = make_typical_facts("debian")
 
 
 def inventory(servers, agents="", name="mesos", more=""):
@@ -60,7 +60,7 @@ def set_up(cluster, before=None, *, with_record=True):
 
 def refused(cluster, machines, accepted=(), **options):
     facts = {host.name: machines.get(host.address, NEW) for host in cluster.hosts}
-    return [(refusal.id, refusal.where) for refusal in refusals(cluster, facts, Accepted(accepted), **options)]
+    return [(refusal.id, refusal.where) for refusal in find_refusals(cluster, facts, Accepted(accepted), **options)]
 
 
 @pytest.mark.parametrize("with_record", [True, False])
@@ -169,13 +169,13 @@ def test_the_record_is_read_without_a_process_and_written_once(cli, tmp_path):
     both = f"{command.apply} && {command.check}".replace(record.PATH, f"{tmp_path}/cluster")
     subprocess.run(["sh", "-c", both], check=True)
     (tmp_path / "agents").write_text("# a comment\n192.0.2.4\n192.0.2.5\n")
-    program = script("facts/identity.sh", {"S": str(tmp_path), "_conf": str(tmp_path), "PATH": "/nowhere"})
+    program = render_script("facts/identity.sh", {"S": str(tmp_path), "_conf": str(tmp_path), "PATH": "/nowhere"})
     done = subprocess.run(
         ["sh", "-c", f'note() {{ echo n "$@"; }}\n{program}'], capture_output=True, text=True, check=True
     )
     answer = PrintedValues("n")
     for line in done.stdout.splitlines():
-        answer.line(line)
+        answer.add_line(line)
     facts = replace(NEW, identity=identity.read(answer))
     assert (done.stderr, facts.identity.agents) == ("", ("192.0.2.4", "192.0.2.5"))
     assert record.resources(cluster, cluster.host("a1"), facts) == []

@@ -14,7 +14,7 @@ from typing import cast
 import pytest
 
 from mesosctl.engine.run import ApplyingRun
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.model import Cluster, Host, MarathonSettings, Mesos, MesosMaster, Role
 from mesosctl.model.report import HostFailure, HostReport, Report, Result, StageResult, Status
@@ -96,17 +96,23 @@ class TestWhatTheMasterSays:
         ]
         flags = {"mesos_authentication_principal": declared} if declared else {}
         asked = replace(cluster, marathon=MarathonSettings(flags=flags))
-        found = [principal.forgotten(asked, M1, assumed("debian")), principal.registered(asked, M1)]
+        found = [
+            principal.build_forget_command(asked, M1, make_typical_facts("debian")),
+            principal.build_registration_wait(asked, M1),
+        ]
         assert [subprocess.run(["sh", "-c", item.check]).returncode == 0 for item in found] == [forgotten, registered]
 
     def test_another_marathon_that_this_one_runs(self, cluster: Cluster) -> None:
         self.frameworks = [framework("marathon", each, connected=True) for each in ("another", "new")]
-        asked = principal.forgotten(cluster, M1, assumed("debian"))
+        asked = principal.build_forget_command(cluster, M1, make_typical_facts("debian"))
         assert subprocess.run(["sh", "-c", asked.check]).returncode == 0
 
     def test_no_framework(self, cluster: Cluster) -> None:
         self.frameworks = [framework("spark", "another", connected=True)]
-        found = [principal.forgotten(cluster, M1, assumed("debian")), principal.registered(cluster, M1)]
+        found = [
+            principal.build_forget_command(cluster, M1, make_typical_facts("debian")),
+            principal.build_registration_wait(cluster, M1),
+        ]
         assert [subprocess.run(["sh", "-c", item.check]).returncode == 0 for item in found] == [True, False]
 
 
@@ -115,7 +121,7 @@ class Played:
 
     def __init__(self, known: Status, *, failed: str = "") -> None:
         self.cluster = CLUSTER
-        self.facts = dict.fromkeys((each.name for each in CLUSTER.hosts), assumed("debian"))
+        self.facts = dict.fromkeys((each.name for each in CLUSTER.hosts), make_typical_facts("debian"))
         self.report = Report(run_id="r", cluster="c", action="a")
         self.report.hosts = {each.name: HostReport(host=each.name) for each in CLUSTER.hosts}
         self.turns: list[list[str]] = []
@@ -153,7 +159,7 @@ def test_marathon_registers_while_the_agents_are_away() -> None:
     played = Played(Status.PENDING)
     run = cast(ApplyingRun, played)
     assert engine.is_due(run, CLUSTER)
-    engine.change(run, CLUSTER)
+    engine.change_principal(run, CLUSTER)
     forgotten = "removal of Marathon's old principal from mesos-master"
     assert played.turns == [
         [
@@ -183,13 +189,13 @@ def test_nothing_is_due_where_the_master_knows_the_principal() -> None:
 def test_it_is_due_in_a_cluster_that_runs_whatever_its_master_answers(running: set[str], due: bool) -> None:
     played = Played(Status.OK)
     its = MesosFacts(marathon=Configured(started=True, flags={"mesos_authentication_principal": "old"}))
-    played.facts["m1"] = replace(assumed("debian"), mesos=its, running=frozenset(running))
+    played.facts["m1"] = replace(make_typical_facts("debian"), mesos=its, running=frozenset(running))
     assert engine.is_due(cast(ApplyingRun, played), CLUSTER) is due
 
 
 def test_the_plan_says_so() -> None:
     played = Played(Status.PENDING)
-    engine.announce(cast(ApplyingRun, played), CLUSTER)
+    engine.announce_change(cast(ApplyingRun, played), CLUSTER)
     [result] = played.report.hosts["m1"].stages[0].results
     assert (result.resource, result.status) == ("Marathon's principal", Status.PENDING)
     assert result.message.startswith("becomes new: Marathons and agents will stop, ")
@@ -198,7 +204,7 @@ def test_the_plan_says_so() -> None:
 
 def test_marathon_stays_as_it_is_if_an_agent_is_missing() -> None:
     played = Played(Status.PENDING, failed="a1")
-    engine.change(cast(ApplyingRun, played), CLUSTER)
+    engine.change_principal(cast(ApplyingRun, played), CLUSTER)
     assert played.turns == []
     failure = played.report.hosts["m1"].failure
     assert failure
@@ -216,6 +222,8 @@ def test_the_safety_check_leaves_it_to_a_run_with_all_hosts(runtime: str, hosts:
         master=Configured(runtime=runtime, started=True),
         marathon=Configured(runtime="bundled", started=True, zk_path=CLUSTER.marathon.zk_path),
     )
-    facts: dict[str, Facts] = {each.name: replace(assumed("debian"), mesos=its) for each in CLUSTER.hosts[:hosts]}
-    found = [refusal.id for refusal in safety_checks.refusals(CLUSTER, facts)]
+    facts: dict[str, Facts] = {
+        each.name: replace(make_typical_facts("debian"), mesos=its) for each in CLUSTER.hosts[:hosts]
+    }
+    found = [refusal.id for refusal in safety_checks.find_refusals(CLUSTER, facts)]
     assert ("marathon-principal" in found) is refused

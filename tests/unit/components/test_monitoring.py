@@ -12,8 +12,8 @@ import bcrypt
 import pytest
 import yaml
 
-from mesosctl.facts import assumed
-from mesosctl.inventory.initial import initial, targets
+from mesosctl.facts import make_typical_facts
+from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Authentication, Cluster, Host, MarathonSettings, Mesos, Role, Secret, Tls
 from mesosctl.model.distribution import MesosPackages, Tarball
@@ -24,7 +24,7 @@ from mesosctl.tasks.monitoring import service as monitoring
 from mesosctl.tasks.sections.monitoring import Monitoring
 from tests.unit.mesos_golden import FOLDER
 
-DEBIAN, REDHAT = assumed("debian"), assumed("redhat")
+DEBIAN, REDHAT = make_typical_facts("debian"), make_typical_facts("redhat")
 M1 = Host(
     name="m1",
     address="10.0.0.1",
@@ -105,10 +105,10 @@ def test_credentials_and_tls() -> None:
 
 
 def test_releases_elsewhere_than_on_debian() -> None:
-    assert [each.id for each in safety_checks.refusals(CLUSTER, {"a1": REDHAT})] == ["monitoring-package"]
+    assert [each.id for each in safety_checks.find_refusals(CLUSTER, {"a1": REDHAT})] == ["monitoring-package"]
     release = Tarball("/x.tar.gz", "0" * 64)
     with_releases = replace(CLUSTER, own={Monitoring: Monitoring(prometheus=release, node_exporter=release)})
-    assert "monitoring-package" not in [each.id for each in safety_checks.refusals(with_releases, {"m1": REDHAT})]
+    assert "monitoring-package" not in [each.id for each in safety_checks.find_refusals(with_releases, {"m1": REDHAT})]
     found = monitoring.resources(with_releases, M1, REDHAT)
     assert [item.path for item in found if isinstance(item, Archive)] == ["/opt/node_exporter", "/opt/prometheus"]
     assert not [item for item in found if isinstance(item, Packages)]
@@ -132,7 +132,7 @@ def test_metrics_of_apaches_programs(program: str, expected: str) -> None:
 
 
 def test_a_new_cluster_gives_monitoring_tls_and_only_the_metrics_password(tmp_path: Path) -> None:
-    text = initial("c", targets(["m1=10.0.0.1", "p1=10.0.0.2"]), secure=True)
+    text = generate_inventory("c", parse_given_hosts(["m1=10.0.0.1", "p1=10.0.0.2"]), secure=True)
     text = text.replace("[agent, ingress]", "[monitoring]")
     cluster = read_bytes(text.encode(), tmp_path / "inventory.yaml").cluster
     assert cluster

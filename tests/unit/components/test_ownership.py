@@ -15,14 +15,14 @@ import pytest
 from mesosctl import tasks
 from mesosctl.engine import claim_conflicts
 from mesosctl.engine.limit import Limit
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import GIVEN_ROLES, Cluster
 from mesosctl.operations.setup import reset
 from mesosctl.problems import Problem
-from mesosctl.resources.program import APPLY, STATE_DIR, Mode, assemble, compile_program, entry_words
+from mesosctl.resources.program import APPLY, STATE_DIR, Mode, assemble, compile_program, format_entries
 from mesosctl.resources.types import Directory, File, Resource, Service
 from mesosctl.runtime.agent.trash import TRASH
 from mesosctl.runtime.agent.volume_keeper import CREATED
@@ -31,7 +31,7 @@ from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos import agent
 from mesosctl.tasks.safety_checks import claims, ownership
 
-NEW = assumed("debian")
+NEW = make_typical_facts("debian")
 REVERT = Mode(write=True, revert=True)
 OWNER = {"owner": getpass.getuser(), "group": grp.getgrgid(os.getgid()).gr_name}
 
@@ -75,8 +75,10 @@ class LocalHost:
         lines = self.manifest.read_text().splitlines() if self.manifest.exists() else []
         facts = replace(NEW, ownership=OwnershipFacts(paths=frozenset(line.split()[1] for line in lines)))
         unit = File(path="/etc/systemd/system/newcomer.service", content="", notify=("newcomer",))
-        claimed = claims.in_resources([*resources, unit, Service(name="newcomer")], ())
-        return list(ownership.refusals({"h1": claim_conflicts.inspected(claimed, "h1", facts, self.execute)}, ()))
+        claimed = claims.collect_claims([*resources, unit, Service(name="newcomer")], ())
+        return list(
+            ownership.find_refusals({"h1": claim_conflicts.inspect_claims(claimed, "h1", facts, self.execute)}, ())
+        )
 
     def data(self, **fields: str) -> Directory:
         path = str(self.folder / "data")
@@ -92,9 +94,9 @@ def host(tmp_path: Path) -> LocalHost:
 @pytest.mark.parametrize("component", COMPONENTS, ids=lambda component: component.role)
 def test_a_component_claims_its_unit_ports_and_directories(component) -> None:
     cluster = all_roles()
-    claimed = claims.of(cluster, cluster.hosts[0], NEW)
+    claimed = claims.list_bootstrap_claims(cluster, cluster.hosts[0], NEW)
     assert claimed.units[component.service] in [file.path for file in claimed.files]
-    assert set(ports.of_role(cluster, component.role)) <= set(claimed.ports)
+    assert set(ports.list_role_ports(cluster, component.role)) <= set(claimed.ports)
     directories = {directory.path: directory for directory in claimed.directories}
     folders = component.folders(cluster, cluster.hosts[0])
     for paths, entries in ((folders.data, component.entries.data), (folders.logs, component.entries.logs)):
@@ -106,10 +108,10 @@ def test_a_component_claims_its_unit_ports_and_directories(component) -> None:
 
 def test_only_files_that_are_shared_by_design_are_not_claimed() -> None:
     cluster = all_roles("proxy: {http: 'http://proxy:3128'}")
-    claimed = claims.of(cluster, cluster.hosts[0], NEW)
-    assert [port.program for port in ports.listening(cluster, cluster.hosts[0]) if port not in claimed.ports] == [
-        "sshd"
-    ]
+    claimed = claims.list_bootstrap_claims(cluster, cluster.hosts[0], NEW)
+    assert [
+        port.program for port in ports.list_listening_ports(cluster, cluster.hosts[0]) if port not in claimed.ports
+    ] == ["sshd"]
     for stage in tasks.STAGES[1:]:
         for resource in tasks.resources_of(stage, cluster, cluster.hosts[0], NEW):
             if isinstance(resource, Service):
@@ -122,10 +124,10 @@ def test_only_files_that_are_shared_by_design_are_not_claimed() -> None:
 
 def test_a_host_where_all_is_on_record_is_not_asked() -> None:
     cluster = all_roles()
-    claimed = claims.of(cluster, cluster.hosts[0], NEW)
+    claimed = claims.list_bootstrap_claims(cluster, cluster.hosts[0], NEW)
     recorded = frozenset(resource.path for resource in (*claimed.files, *claimed.directories))
     facts = replace(NEW, ownership=OwnershipFacts(paths=recorded))
-    inspected = claim_conflicts.inspected(claimed, "h1", facts, lambda program, on_line: pytest.fail(program))
+    inspected = claim_conflicts.inspect_claims(claimed, "h1", facts, lambda program, on_line: pytest.fail(program))
     assert inspected == replace(facts, occupants=())
 
 
@@ -213,7 +215,7 @@ OF_OTHERS = {"postgres/base", "volumes/theirs/x", "containers/storage/x", "regis
 def reset_data(host: LocalHost, facts: Facts) -> None:
     """Only what concerns the test's folder."""
     cluster = all_roles(f"mesos: {{agent: {{work_dir: {host.folder}/data}}}}")
-    steps = reset.steps(Limit(hosts=cluster.hosts, stages=None), data=True, keep_access=frozenset())
+    steps = reset.build_steps(Limit(hosts=cluster.hosts, stages=None), data=True, keep_access=frozenset())
     (step,) = (step for step in steps if step.stage is reset.DATA)
     resources = step.resources(cluster, cluster.hosts[0], facts)
     host.apply([resource for resource in resources if str(host.folder) in resource.id], REVERT)
@@ -245,7 +247,7 @@ def test_reset_deletes_the_folder_that_apaches_agent_leaves_empty(host: LocalHos
 @pytest.mark.parametrize("pattern", ["", "/", "*", ".*", "../", "db/../", "/etc/", "two words"])
 def test_a_pattern_for_more_than_a_services_entries_never_reaches_a_host(pattern: str) -> None:
     with pytest.raises(ValueError, match="unsafe pattern"):
-        entry_words([pattern])
+        format_entries([pattern])
 
 
 def test_reset_ends_the_tasks_of_a_stopped_agent_without_systemd(host: LocalHost) -> None:
@@ -281,7 +283,7 @@ def test_reset_ends_the_tasks_of_a_stopped_agent_without_systemd(host: LocalHost
 def test_a_port_is_ours_by_the_unit_that_holds_it(holder: str, init: str, ids: list[str]) -> None:
     unit = "/etc/systemd/system/newcomer.service"
     resources = [File(path=unit, content="", notify=("newcomer",)), Service(name="newcomer")]
-    claimed = claims.in_resources(resources, [ports.Port(9100, "the newcomer", ("new", "port"), "newcomer")])
+    claimed = claims.collect_claims(resources, [ports.Port(9100, "the newcomer", ("new", "port"), "newcomer")])
     recorded = OwnershipFacts(paths=frozenset({unit}), busy_ports=frozenset({9100}))
     facts = replace(NEW, init=init, ownership=recorded, mesos=MesosFacts(packages=("its-package",)))
 
@@ -290,8 +292,8 @@ def test_a_port_is_ours_by_the_unit_that_holds_it(holder: str, init: str, ids: l
         on_line(f"{nonce} holder 9100 {holder}")
         on_line(f"{nonce} end")
 
-    facts = claim_conflicts.inspected(claimed, "h1", facts, execute)
-    assert [refusal.id for refusal in ownership.refusals({"h1": facts}, ())] == ids
+    facts = claim_conflicts.inspect_claims(claimed, "h1", facts, execute)
+    assert [refusal.id for refusal in ownership.find_refusals({"h1": facts}, ())] == ids
     assert (9100 in facts.ownership.own_ports) is (not ids)
 
 

@@ -15,7 +15,7 @@ from mesosctl.distribution import tarball
 from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.create import BundleMaker
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret, Zookeeper
 from mesosctl.model.distribution import Tarball
@@ -25,7 +25,7 @@ from mesosctl.tasks.safety_checks import software
 from mesosctl.tasks.zookeeper import package
 from tests.ports import free_port
 
-ROCKY = assumed("redhat")
+ROCKY = make_typical_facts("redhat")
 CONTENT = b"stands for the release"
 PATH = f"/zookeeper-{package.PINNED_VERSION}/apache-zookeeper-{package.PINNED_VERSION}-bin.tar.gz"
 
@@ -83,16 +83,16 @@ def test_is_downloaded_once(server: Server, tmp_path: Path) -> None:
     for _ in range(2):
         tarball.ensure_pinned(declared, {"z": ROCKY})
     assert server.requests == [(PATH, None)]
-    assert package.archive_file(declared, package.pinned(declared)).read_bytes() == CONTENT
+    assert package.locate_tarball(declared, package.get_pinned_tarball(declared)).read_bytes() == CONTENT
 
 
 def test_is_not_needed_with_a_package_a_tarball_or_once_installed(tmp_path: Path) -> None:
     declared = cluster(tmp_path, 1)
     installed = replace(ROCKY, releases=frozenset({(package.HOME, package.PINNED_SHA256)}))
-    assert tarball.pinned(declared, [assumed("debian"), installed]) == []
+    assert tarball.list_needed_pinned(declared, [make_typical_facts("debian"), installed]) == []
     own = replace(declared, zookeeper=Zookeeper(tarball=Tarball("zk.tar.gz", "0" * 64)))
-    assert tarball.pinned(own, [ROCKY]) == []
-    assert package.release(own, ROCKY) == own.zookeeper.tarball
+    assert tarball.list_needed_pinned(own, [ROCKY]) == []
+    assert package.choose_tarball(own, ROCKY) == own.zookeeper.tarball
 
 
 def test_another_file_is_rejected_and_not_kept(server: Server, tmp_path: Path) -> None:
@@ -116,8 +116,8 @@ def test_the_error_names_both_routes_and_the_way_out(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("system", "count"), [("rocky:9", 1), ("debian:12", 0), ("ubuntu:26.04", 0)])
 def test_is_part_of_bundles_for_systems_without_a_package(tmp_path: Path, system: str, count: int) -> None:
-    maker = BundleMaker(cluster(tmp_path, 1), [requirements.named(system, "x86_64")], (), tmp_path)
-    assert len(maker.tarballs()) == count
+    maker = BundleMaker(cluster(tmp_path, 1), [requirements.parse_system(system, "x86_64")], (), tmp_path)
+    assert len(maker.list_tarballs()) == count
 
 
 @pytest.mark.parametrize(
@@ -132,11 +132,11 @@ def test_is_part_of_bundles_for_systems_without_a_package(tmp_path: Path, system
 def test_does_not_replace_a_foreign_server_unasked(
     tmp_path: Path, installed: ZooKeeperFacts, refused: list[str]
 ) -> None:
-    refusals = software.refusals(cluster(tmp_path, 1), {"z": replace(ROCKY, zookeeper=installed)})
+    refusals = software.find_refusals(cluster(tmp_path, 1), {"z": replace(ROCKY, zookeeper=installed)})
     assert [refusal.id for refusal in refusals] == refused
 
 
 def test_is_the_only_version_that_an_upgrade_can_choose_without_a_package() -> None:
-    choice.refuse({"z": HostPackages()}, {"zookeeper": package.PINNED_VERSION})
+    choice.refuse_unavailable({"z": HostPackages()}, {"zookeeper": package.PINNED_VERSION})
     with pytest.raises(MesosctlError, match=r"no zookeeper 3\.8\.4"):
-        choice.refuse({"z": HostPackages()}, {"zookeeper": "3.8.4"})
+        choice.refuse_unavailable({"z": HostPackages()}, {"zookeeper": "3.8.4"})

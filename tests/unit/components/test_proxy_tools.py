@@ -48,7 +48,7 @@ def test_shell_code_ends_with_a_newline():
 @pytest.mark.parametrize("tool", [tool for tool in TOOLS if tool.takeover], ids=lambda tool: tool.switch)
 def test_the_takeover_fetches_the_files_of_a_tool_and_no_other_tool_claims_them(tool):
     for file in tool.takeover.files:
-        assert f'"$root"{file}' in survey.program()
+        assert f'"$root"{file}' in survey.make_survey_script()
 
         path = file.replace("*", "example")
         owners = [other for other in TOOLS if other.takeover and re.fullmatch(other.takeover.path_pattern, path)]

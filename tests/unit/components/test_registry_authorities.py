@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.inspection.check import HostView, host
 from mesosctl.inspection.check.clock import ClockOffset
@@ -31,7 +31,10 @@ def declare(tmp_path):
 
 
 def test_only_a_mirrors_authority_is_trusted_for_docker_hub(declare):
-    files = {file.path.split("/")[-2]: file.content for file in registries.authorities(declare(), assumed("debian"))}
+    files = {
+        file.path.split("/")[-2]: file.content
+        for file in registries.build_ca_resources(declare(), make_typical_facts("debian"))
+    }
     assert files["docker.io"] == files["mirror.example:5000"] != files["other.example"]
 
 
@@ -47,6 +50,6 @@ def test_only_a_mirrors_authority_is_trusted_for_docker_hub(declare):
 )
 def test_check_names_the_registries_whose_tokens_docker_cannot_fetch(declare, version, more, named):
     cluster = declare(more)
-    facts = replace(assumed("debian"), docker_engine=DockerFacts(path="/usr/bin/dockerd", version=version))
-    told = "\n".join(map(str, host.findings(HostView(cluster, cluster.host("a1"), {"a1": facts}, ClockOffset()))))
+    facts = replace(make_typical_facts("debian"), docker_engine=DockerFacts(path="/usr/bin/dockerd", version=version))
+    told = "\n".join(map(str, host.check_host(HostView(cluster, cluster.host("a1"), {"a1": facts}, ClockOffset()))))
     assert told.partition("so pulls from ")[2].partition(" may fail")[0] == named

@@ -28,7 +28,7 @@ def test_an_expired_key_is_replaced_once_a_renewed_one_is_offered(tmp_path):
     cluster = Cluster(name="c", hosts=(), path=Path("i"), state_dir=Path("s"))
 
     def run(part, offered):
-        program = getattr(rpm_key.renewal(cluster, "key", address=(KEYS / offered).as_uri()), part)
+        program = getattr(rpm_key.renew_signing_key(cluster, "key", address=(KEYS / offered).as_uri()), part)
         return subprocess.call(["sh", "-c", program], cwd=tmp_path, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
 
     assert run("check", "expired.asc") == run("check", "missing") == 0

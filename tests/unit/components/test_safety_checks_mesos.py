@@ -14,9 +14,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.clients.master import agent_from
+from mesosctl.clients.master import parse_agent
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inventory.load import read
@@ -36,18 +36,18 @@ from mesosctl.model import (
 )
 from mesosctl.model.distribution import MesosPackages, MesosTarball
 from mesosctl.operations.agents.agent_changes import (
-    change_of,
-    objections,
-    refusals_before_upgrade,
+    find_agent_change,
+    find_change_problems,
+    find_refusals_before_upgrade,
 )
 from mesosctl.operations.recovery.restore import check_login
-from mesosctl.operations.upgrade.steps import beyond_versions
+from mesosctl.operations.upgrade.steps import list_irreversible_changes
 from mesosctl.problems import Problem
 from mesosctl.tasks import safety_checks
-from mesosctl.tasks.mesos.agent_identity import renewal
+from mesosctl.tasks.mesos.agent_identity import build_renewal_resources
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 
-NEW = assumed("debian")
+NEW = make_typical_facts("debian")
 ENSEMBLE = tuple(
     Host(name=f"z{n}", address=f"10.0.1.{n}", roles=frozenset({Role.ZOOKEEPER}), zookeeper_id=n) for n in (1, 2, 3)
 )
@@ -91,7 +91,7 @@ def in_place(made: Cluster, name: str, *, runtime: str = "bundled", **changes: A
 
 
 def ids(made: Cluster, facts: Mapping[str, Facts]) -> list[str]:
-    found = safety_checks.refusals(made, facts)
+    found = safety_checks.find_refusals(made, facts)
     assert all(refusal.text and refusal.fix for refusal in found)
     return [refusal.id for refusal in found]
 
@@ -176,7 +176,7 @@ def _refusal(have: int, quorum: int, want: int, wanted: int = 0) -> Problem | No
     facts = {its.name: in_place(old, its.name, runtime="apache", data={LOG}) for its in masters(have)}
     facts |= {its.name: NEW for its in hosts if its.name not in facts}
     made = cluster(*hosts, mesos=Mesos(quorum=wanted or want // 2 + 1), distribution="preinstalled")
-    return next(iter(safety_checks.refusals(made, facts)), None)
+    return next(iter(safety_checks.find_refusals(made, facts)), None)
 
 
 def _is_valid(folder: Path, count: int, quorum: int) -> bool:
@@ -194,7 +194,7 @@ def test_a_master_that_left_the_inventory_still_votes() -> None:
     made = replace(old, distribution="preinstalled")
     assert ids(made, facts) == []
     less = replace(made, hosts=made.hosts[:-1])
-    [refusal] = safety_checks.refusals(less, {"m1": facts["m1"], "m2": facts["m2"]})
+    [refusal] = safety_checks.find_refusals(less, {"m1": facts["m1"], "m2": facts["m2"]})
     assert refusal.id == "mesos-master-left"
     assert "10.0.0.3" in refusal.text
 
@@ -226,11 +226,11 @@ def test_the_registry_stays_where_it_is(
     facts = {"m1": in_place(old, "m1", runtime=runtime, data=data)}
     made = replace(new, mesos=Mesos(**mesos))
     assert ids(made, facts) == (["mesos-registry"] if refused else [])
-    assert all(refusal.may_be_accepted for refusal in safety_checks.refusals(made, facts))
+    assert all(refusal.may_be_accepted for refusal in safety_checks.find_refusals(made, facts))
 
 
 def test_a_file_that_cannot_be_read_is_not_taken_for_fine() -> None:
-    found = safety_checks.refusals(
+    found = safety_checks.find_refusals(
         cluster(*masters(1)), {"m1": has(unread=("/usr/local/etc/mesos/mesos-master-env.sh",))}
     )
     assert [(refusal.id, refusal.where) for refusal in found] == [("mesos-unread", "m1")]
@@ -259,7 +259,7 @@ TASKS = tuple(f"web.{n}" for n in range(7))
 def test_changes_that_end_tasks(runtime: str, agent: dict[str, Any], refused: list[str]) -> None:
     old = cluster(AGENT, distribution="bundled" if runtime == "bundled" else "preinstalled")
     made = replace(old, mesos=Mesos(agent=MesosAgent(**agent)))
-    found = safety_checks.refusals(made, {"a1": in_place(old, "a1", runtime=runtime, tasks=TASKS)})
+    found = safety_checks.find_refusals(made, {"a1": in_place(old, "a1", runtime=runtime, tasks=TASKS)})
     assert [refusal.id for refusal in found] == refused
     if refused and refused != ["agent-identity"]:
         assert "web.0, web.1, web.2, web.3, web.4 … (7 tasks)" in found[0].text
@@ -269,7 +269,7 @@ def test_changes_that_end_tasks(runtime: str, agent: dict[str, Any], refused: li
 
 def test_a_copy_of_an_agent_is_recognized_and_the_tasks_of_the_original_are_not_listed() -> None:
     made = cluster(AGENT, replace(AGENT, name="a2", address="10.9.9.9"))
-    [refusal] = safety_checks.refusals(made, {"a2": in_place(made, "a1", tasks=TASKS)})
+    [refusal] = safety_checks.find_refusals(made, {"a2": in_place(made, "a1", tasks=TASKS)})
     assert (refusal.id, refusal.where) == ("agent-identity", "a2")
     assert "the state of the agent on a1" in refusal.text
     assert "drain" not in refusal.fix
@@ -278,7 +278,7 @@ def test_a_copy_of_an_agent_is_recognized_and_the_tasks_of_the_original_are_not_
 def test_a_host_that_loses_the_role() -> None:
     old = cluster(AGENT, host("m1", Role.MASTER))
     made = cluster(host("a1", Role.MARATHON), host("m1", Role.MASTER))
-    [refusal] = safety_checks.refusals(made, {"a1": in_place(old, "a1", tasks=("web.1",))})
+    [refusal] = safety_checks.find_refusals(made, {"a1": in_place(old, "a1", tasks=("web.1",))})
     assert (refusal.id, refusal.where) == ("agent-removed", "a1")
     assert refusal.text.endswith("These tasks would end: web.1")
     assert ids(made, {"a1": in_place(old, "a1")}) == []
@@ -287,7 +287,7 @@ def test_a_host_that_loses_the_role() -> None:
 def test_volumes_outlive_tasks() -> None:
     old = cluster(AGENT)
     made = replace(old, mesos=Mesos(agent=MesosAgent(work_dir="/srv/a")))
-    [refusal] = safety_checks.refusals(made, {"a1": in_place(old, "a1", volume_paths=("/v/1", "/v/2"))})
+    [refusal] = safety_checks.find_refusals(made, {"a1": in_place(old, "a1", volume_paths=("/v/1", "/v/2"))})
     assert refusal.id == "agent-work-dir"
     assert "2 persistent volumes would be lost" in refusal.text
 
@@ -297,7 +297,7 @@ def test_switching_tls_on_and_off() -> None:
     made = replace(old, mesos=Mesos(tls=Tls(certificate="c", key="k")))
     for before, now in ((old, made), (made, old)):
         facts = {name: in_place(before, name, tasks=(f"t{name}",)) for name in ("a1", "a2")}
-        [refusal] = safety_checks.refusals(now, facts)
+        [refusal] = safety_checks.find_refusals(now, facts)
         assert (refusal.id, refusal.where) == ("agent-tls", "a1, a2")
         assert "ta1, ta2" in refusal.text
 
@@ -311,7 +311,7 @@ def test_asking_for_credentials_ends_pods_and_unknown_frameworks() -> None:
         return replace(old, mesos=Mesos(authentication=authentication))
 
     assert ids(made(frameworks=False, operators="none"), facts) == []
-    [refusal] = safety_checks.refusals(made(frameworks=False), facts)
+    [refusal] = safety_checks.find_refusals(made(frameworks=False), facts)
     assert refusal.id == "agent-authentication"
     assert refusal.text.endswith("These tasks would end: pod")
     assert ids(made(operators="none"), facts) == ["framework-authentication"]
@@ -354,10 +354,10 @@ def test_changes_that_prevent_an_agent_from_starting(
         assert ids(made, {"a1": has(agent=was, tasks=TASKS)}) == ([] if allowed else ["agent-identity"])
         assert ids(made, {"a1": has(agent=was, volume_paths=("/v",))}) == ([] if allowed else ["agent-identity"])
         assert not ids(made, {"a1": has(agent=was)}), "an empty one becomes a new agent"
-        assert bool(renewal(made, AGENT, has(agent=was), agent_flags(made, AGENT))) != allowed
+        assert bool(build_renewal_resources(made, AGENT, has(agent=was), agent_flags(made, AGENT))) != allowed
         unset = replace(old, mesos=Mesos(agent=replace(agent, flags={})))
         assert ids(unset, {"a1": has(agent=was, tasks=TASKS)}) == (["agent-identity"] if "port" in before else [])
-        assert not renewal(unset, AGENT, has(agent=was), agent_flags(unset, AGENT))
+        assert not build_renewal_resources(unset, AGENT, has(agent=was), agent_flags(unset, AGENT))
         assert not ids(made, {"a1": has(agent=replace(was, started=False))}), (
             "one that never ran takes what it is given"
         )
@@ -389,7 +389,7 @@ def test_a_running_server_is_not_replaced_by_a_service_without_a_program() -> No
     made = cluster(host("h1", Role.MASTER, Role.AGENT, Role.MARATHON), distribution="preinstalled")
     strangers = {"mesos-master": "7 -", "mesos-agent": "8 mesos-slave.service", "marathon": "9 -"}
     programs = {"mesos-master": "apache", "mesos-agent": "apache"}
-    found = safety_checks.refusals(made, {"h1": has(strangers=strangers, present=programs)})
+    found = safety_checks.find_refusals(made, {"h1": has(strangers=strangers, present=programs)})
     assert [(refusal.id, refusal.may_be_accepted) for refusal in found] == [("mesos-program", False)]
     assert "/usr/local/marathon/bin/start" in found[-1].text
 
@@ -474,7 +474,7 @@ def test_another_runtime_reads_nothing_of_this_one(tmp_path: Path) -> None:
     ):
         made = replace(old, distribution=distribution)
         facts = {name: in_place(old, name, runtime=runtime) for name in ("m1", "a1")}
-        found = safety_checks.refusals(made, facts)
+        found = safety_checks.find_refusals(made, facts)
         assert [refusal.id for refusal in found] == (["mesos-distribution"] if refused else []), (runtime, distribution)
         assert not any(refusal.may_be_accepted for refusal in found)
         assert ids(made, {"m1": NEW, "a1": NEW}) == [], "nothing has run yet"
@@ -520,18 +520,20 @@ def test_only_a_reduction_below_what_is_held_is_refused(resources: dict[str, str
     used = [{"name": "mem", "scalar": {"value": 100}}, {"name": "ports", "ranges": {"range": [{"begin": 7, "end": 8}]}}]
     view = {"hostname": "a1", "reserved_resources_full": {"db": [reserved]}, "used_resources_full": [reserved, *used]}
     made = cluster(AGENT, mesos=Mesos(agent=MesosAgent(resources=resources)))
-    change = change_of(made, AGENT, in_place(cluster(AGENT), "a1"))
+    change = find_agent_change(made, AGENT, in_place(cluster(AGENT), "a1"))
     assert change
-    assert [problem.text for problem in objections(made, change, [agent_from(view)])] == ([text] if text else [])
+    assert [problem.text for problem in find_change_problems(made, change, [parse_agent(view)])] == (
+        [text] if text else []
+    )
 
 
 @pytest.mark.parametrize(("drained", "refused"), [(False, ["agent-identity"]), (True, [])])
 def test_an_empty_agent_must_also_be_drained_for_a_new_port(drained: bool, refused: list[str]) -> None:
     made = cluster(AGENT, mesos=Mesos(agent=MesosAgent(port=6051)))
-    change = change_of(made, AGENT, in_place(cluster(AGENT), "a1"))
+    change = find_agent_change(made, AGENT, in_place(cluster(AGENT), "a1"))
     assert change
-    listed = agent_from({"hostname": "a1", "deactivated": drained})
-    assert [problem.id for problem in objections(made, change, [listed])] == refused
+    listed = parse_agent({"hostname": "a1", "deactivated": drained})
+    assert [problem.id for problem in find_change_problems(made, change, [listed])] == refused
 
 
 def with_memory(amount: str) -> Cluster:
@@ -540,9 +542,9 @@ def with_memory(amount: str) -> Cluster:
 
 def test_an_earlier_release_never_meets_a_changed_agent():
     facts = {"a1": in_place(with_memory("8192"), "a1")}
-    assert "a1: resource mem: 8192 -> 64" in beyond_versions(with_memory("64"), facts)
+    assert "a1: resource mem: 8192 -> 64" in list_irreversible_changes(with_memory("64"), facts)
     context = Mock(cluster=with_memory("9000"), facts=facts, limit=Mock(hosts=[AGENT]))
-    assert [problem.id for problem in refusals_before_upgrade(context)] == ["agent-identity"]
+    assert [problem.id for problem in find_refusals_before_upgrade(context)] == ["agent-identity"]
 
 
 @pytest.mark.parametrize(
@@ -559,5 +561,5 @@ def test_an_upgrade_adds_nothing_that_its_rollback_would_take_away(resources, at
     offered = {"mem": "8192", "disk": "1000"}
     before = cluster(AGENT, mesos=Mesos(agent=MesosAgent(resources=offered)))
     after = cluster(AGENT, mesos=Mesos(agent=MesosAgent(resources=offered | resources, attributes=attributes)))
-    reasons = beyond_versions(after, {"a1": in_place(before, "a1")})
+    reasons = list_irreversible_changes(after, {"a1": in_place(before, "a1")})
     assert [reason for reason in reasons if "->" in reason] == refused

@@ -75,7 +75,7 @@ def test_a_first_start_that_took_too_long_can_be_repeated() -> None:
     begun = {"pending": True, "directories": {DATA: replace(WRITTEN, commits=False)}}
     facts = {"z1": member(1, everyone, "idle", pending=True)}
     facts |= {f"z{number}": member(number, everyone, "idle", **begun) for number in (2, 3)}
-    assert safety_checks.refusals(cluster(everyone), facts, in_steps=True) == []
+    assert safety_checks.find_refusals(cluster(everyone), facts, in_steps=True) == []
 
 
 def test_the_data_of_hosts_that_lost_the_role_count() -> None:
@@ -147,9 +147,9 @@ def test_empty_servers_do_not_outvote_the_data_that_a_reset_has_kept() -> None:
     assert refused([1, 2, 3], {1: NEW, 2: NEW, 3: kept}) == ["zookeeper-data"]
 
     facts = {"z1": NEW, "z2": NEW, "z3": kept}
-    (refusal,) = zookeeper_members.after_reset(cluster([1, 2, 3]), facts, facts)
+    (refusal,) = zookeeper_members.check_data_kept_by_reset(cluster([1, 2, 3]), facts, facts)
     assert "--limit z3,z1" in refusal.fix
-    assert not list(zookeeper_members.after_reset(cluster([1, 2, 3]), facts, ["z3", "z1"]))
+    assert not list(zookeeper_members.check_data_kept_by_reset(cluster([1, 2, 3]), facts, ["z3", "z1"]))
 
 
 def test_a_host_that_is_down_is_no_loss() -> None:
@@ -243,11 +243,11 @@ def test_a_cluster_does_not_start_without_its_data() -> None:
     empty = {DATA: DataDirectory(path=DATA)}
     lost = {f"z{number}": member(number, [1, 2, 3], "silent", started=True, directories=empty) for number in (1, 2, 3)}
     three = cluster([1, 2, 3])
-    (refusal,) = zookeeper_members.before_start(three, lost)
+    (refusal,) = zookeeper_members.check_data_before_start(three, lost)
     assert refusal.where == "z1, z2, z3"
     assert "mesosctl restore" in refusal.fix
-    assert zookeeper_members.before_start(three, {**lost, "z1": member(1, [1, 2, 3])}) == []
-    assert zookeeper_members.before_start(three, {"z2": lost["z2"]}) == [], "the others may have them"
+    assert zookeeper_members.check_data_before_start(three, {**lost, "z1": member(1, [1, 2, 3])}) == []
+    assert zookeeper_members.check_data_before_start(three, {"z2": lost["z2"]}) == [], "the others may have them"
 
 
 def test_a_log_that_was_there_is_missed() -> None:

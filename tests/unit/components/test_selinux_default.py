@@ -10,15 +10,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, SelinuxMode
-from mesosctl.operations.setup.selinux import declaring
+from mesosctl.operations.setup.selinux import with_selinux_mode
 from mesosctl.tasks import selinux
 from mesosctl.transport import Completed
 from mesosctl.transport.ssh import SshTransport
 from mesosctl.verify import run as verify
-from mesosctl.verify.results import FAILED, NOT_APPLICABLE, VerifyResult, outcomes_of
+from mesosctl.verify.results import FAILED, NOT_APPLICABLE, VerifyResult, list_outcomes
 
 NOW, CONFIG = "SELinux permissive now", "setting SELINUX in /etc/selinux/config"
 
@@ -31,7 +31,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
 
 
 def facts(now: str, configured: str) -> Facts:
-    return replace(assumed("redhat"), selinux=now, selinux_config=configured)
+    return replace(make_typical_facts("redhat"), selinux=now, selinux_config=configured)
 
 
 def changed(cluster: Cluster, now: str, configured: str) -> list[str]:
@@ -56,7 +56,7 @@ def verified(cluster: Cluster, now: str, configured: str, monkeypatch: pytest.Mo
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     results: list[VerifyResult] = []
     verify.run(cluster, verify.Selection(cluster.hosts, None, "test_selinux"), parallel=1, tell=results.append)
-    return {(outcome.status, outcome.message) for outcome in outcomes_of(results)}
+    return {(outcome.status, outcome.message) for outcome in list_outcomes(results)}
 
 
 @pytest.mark.parametrize(
@@ -74,7 +74,7 @@ def test_the_default_only_lowers_the_mode(cluster: Cluster, now: str, configured
 
 
 def test_a_mode_that_somebody_asked_for_turns_it_on(cluster: Cluster) -> None:
-    assert CONFIG in changed(declaring(cluster, SelinuxMode.PERMISSIVE), "disabled", "disabled")
+    assert CONFIG in changed(with_selinux_mode(cluster, SelinuxMode.PERMISSIVE), "disabled", "disabled")
     cluster.path.write_text("masters: 192.0.2.1\nselinux: permissive\n")
     assert CONFIG in changed(load_inventory(cluster.path, require_secrets=False), "disabled", "disabled")
 
@@ -94,5 +94,5 @@ def test_verify_says_why_it_does_not_judge_a_disabled_host(cluster: Cluster, mon
 def test_verify_judges_other_hosts(
     cluster: Cluster, mode: str, is_declared: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster = declaring(cluster, SelinuxMode.PERMISSIVE) if is_declared else cluster
+    cluster = with_selinux_mode(cluster, SelinuxMode.PERMISSIVE) if is_declared else cluster
     assert {status for status, _ in verified(cluster, mode, mode, monkeypatch)} == {FAILED}

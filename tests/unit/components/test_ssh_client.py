@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.model import Cluster, Hardening, Host, Keys, Role, Secret, Ssh, learned
 from mesosctl.model.addresses import AddressKind, ClusterAddress
@@ -22,7 +22,7 @@ from mesosctl.tasks.ssh import keys as ssh_keys
 
 needs_ssh = pytest.mark.needs("ssh")
 
-DEBIAN = assumed("debian")
+DEBIAN = make_typical_facts("debian")
 NODE_KEY = "/root/.ssh/id_ed25519_mesosctl"
 MASTER = Host(name="m1", address="10.0.0.1", roles=frozenset({Role.MASTER}), host_keys=("ssh-ed25519 AAAAm",))
 AGENT = Host(name="a1", address="10.0.0.2", roles=frozenset({Role.AGENT}), host_keys=("ssh-ed25519 AAAAa",))
@@ -129,7 +129,7 @@ def test_a_key_is_not_known_under_the_name_of_another_machine(
 def test_the_port_comes_from_the_host_and_is_remembered_for_runs_without_it(tmp_path: Path) -> None:
     declared = replace(CLUSTER, hosts=(replace(MASTER, ssh=Ssh(port=2201)), AGENT))
     whole = resolve_ssh_ports(declared, {"m1": with_port(22), "a1": with_port(2222)})
-    assert [next(ports.listening(whole, host)).number for host in whole.hosts] == [22, 2222]
+    assert [next(ports.list_listening_ports(whole, host)).number for host in whole.hosts] == [22, 2222]
     assert "[a1]:2222,[10.0.0.2]:2222 " in written(whole)[ssh_client.KNOWN_HOSTS]
 
     state = ClusterState(tmp_path)

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Bundle, MesosPackages, MesosTarball
 from mesosctl.resources.program import APPLY, PLAN, Mode, compile_program
@@ -27,13 +27,13 @@ from tests import needs
 
 AGENT = Host(name="a", address="10.0.0.1", roles=frozenset({Role.AGENT}))
 CLUSTER = Cluster(name="c", hosts=(AGENT,), path=Path("inventory.yaml"), state_dir=Path("state"))
-DEBIAN, REDHAT = assumed("debian"), assumed("redhat")
+DEBIAN, REDHAT = make_typical_facts("debian"), make_typical_facts("redhat")
 
 
 def kinds(cluster: Cluster, family: str = "debian") -> dict[type[Resource], Resource]:
     """By type, without the start scripts."""
-    scripts = start_scripts.installed(cluster.mesos.prefix)
-    found = mesos_package.resources(cluster, AGENT, assumed(family))
+    scripts = start_scripts.install_scripts(cluster.mesos.prefix)
+    found = mesos_package.resources(cluster, AGENT, make_typical_facts(family))
     return {type(item): item for item in found if item not in scripts}
 
 
@@ -92,10 +92,10 @@ def test_nothing_is_put_over_what_is_preinstalled() -> None:
 
 def test_a_host_without_python_is_refused() -> None:
     old = replace(DEBIAN, os_version="11", pythons=(("/usr/bin/python3.9", "3.9.2"),))
-    [refusal] = safety_checks.refusals(CLUSTER, {"a": old})
+    [refusal] = safety_checks.find_refusals(CLUSTER, {"a": old})
     assert (refusal.id, refusal.where) == ("mesos-python", "a")
-    assert safety_checks.refusals(replace(CLUSTER, distribution="preinstalled"), {"a": old}) == []
-    assert safety_checks.refusals(CLUSTER, {"a": REDHAT}) == []
+    assert safety_checks.find_refusals(replace(CLUSTER, distribution="preinstalled"), {"a": old}) == []
+    assert safety_checks.find_refusals(CLUSTER, {"a": REDHAT}) == []
 
 
 @pytest.mark.parametrize(
@@ -104,8 +104,8 @@ def test_a_host_without_python_is_refused() -> None:
 )
 def test_the_bundled_agent_is_refused_on_an_old_kernel(kernel: str, ids: list[str]) -> None:
     facts = {"a": replace(DEBIAN, kernel=kernel)}
-    assert [refusal.id for refusal in safety_checks.refusals(CLUSTER, facts)] == ids
-    assert safety_checks.refusals(replace(CLUSTER, distribution="preinstalled"), facts) == []
+    assert [refusal.id for refusal in safety_checks.find_refusals(CLUSTER, facts)] == ids
+    assert safety_checks.find_refusals(replace(CLUSTER, distribution="preinstalled"), facts) == []
 
 
 class Prefix:
@@ -131,7 +131,7 @@ class Prefix:
 
     def links_of(self, cluster: Cluster) -> list[Resource]:
         mesos = replace(cluster.mesos, prefix=str(self.prefix))
-        return mesos_package.links(replace(cluster, mesos=mesos), AGENT, DEBIAN)
+        return mesos_package.link_programs(replace(cluster, mesos=mesos), AGENT, DEBIAN)
 
     def statuses(self, resources: list[Resource], mode: Mode) -> list[str]:
         """What came of each resource."""
@@ -182,7 +182,7 @@ def test_programs_in_bin_get_links_in_sbin_and_only_those_are_removed(place: Pre
     for name in ("mesos-master", "mesos-agent"):
         (place.prefix / "bin" / name).write_text(name)
     (place.prefix / "sbin/mesos-master").symlink_to("../bin/mesos-master")
-    linked, removal = sbin.linked(str(place.prefix)), sbin.all_links(str(place.prefix))
+    linked, removal = sbin.link_programs(str(place.prefix)), sbin.all_links(str(place.prefix))
     assert [place.statuses([linked], APPLY) for _ in range(2)] == [["changed"], ["ok"]]
     assert (place.prefix / "sbin/mesos-agent").read_text() == "mesos-agent"
     assert [place.statuses([removal], Mode(write=True, revert=True)) for _ in range(2)] == [["changed"], ["ok"]]
@@ -197,7 +197,7 @@ def test_apaches_start_scripts_are_replaced_and_return(place: Prefix) -> None:
     place.release("one", "sbin/mesos-master", "sbin/mesos-daemon.sh", "sbin/mesos-stop-cluster.sh")
     tarball = MesosTarball("/srv/mesos.tar.gz", "b" * 64)
     found = [item for item in place.links_of(replace(CLUSTER, distribution=tarball)) if "libraries" not in item.id]
-    found.remove(sbin.linked(str(place.prefix)))
+    found.remove(sbin.link_programs(str(place.prefix)))
     assert set(place.statuses(found, APPLY)) == {"changed"}
     assert set(place.statuses(found, APPLY)) == {"ok"}
     assert place.links() == {"sbin/mesos-master"}
@@ -219,7 +219,7 @@ def test_apaches_start_scripts_give_way_to_the_bundled_runtime(tmp_path: Path) -
     with tarfile.open(tmp_path / "own.tar.gz", "w:gz") as archive:
         archive.addfile(program, io.BytesIO(text))
     for distribution in ("bundled", MesosTarball(str(tmp_path / "own.tar.gz"), "b" * 64)):
-        found = mesos_package.links(replace(CLUSTER, distribution=distribution), AGENT, DEBIAN)
+        found = mesos_package.link_programs(replace(CLUSTER, distribution=distribution), AGENT, DEBIAN)
         assert FileReverted(path="/usr/local/sbin/mesos-daemon.sh") in found
         assert not [item for item in found if isinstance(item, File)]
 
@@ -270,7 +270,7 @@ def test_a_tarball_supplies_only_the_libraries_that_the_system_lacks(tmp_path: P
     """
     tarball = MesosTarball("mesos.tar.gz", "a" * 64)
     cluster = replace(CLUSTER, distribution=tarball, mesos=replace(CLUSTER.mesos, prefix=str(prefix)))
-    links, _, libraries, *_ = mesos_package.links(cluster, AGENT, DEBIAN)
+    links, _, libraries, *_ = mesos_package.link_programs(cluster, AGENT, DEBIAN)
     assert isinstance(links, Command)
     assert isinstance(libraries, Command)
     for script in (links.apply, libraries.apply, links.check, libraries.check):

@@ -18,7 +18,7 @@ import pytest
 
 from mesosctl.cli import root
 from mesosctl.errors import ExitCode
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Ssh
 from mesosctl.model.distribution import Bundle
@@ -75,7 +75,7 @@ def tree(case: str, family: str) -> dict[str, str]:
     cluster, facts = load(case), facts_of(family)
     found: dict[str, str] = {}
     for host in different_hosts(cluster):
-        for file in rendered.files(cluster, host, facts):
+        for file in rendered.render_host(cluster, host, facts):
             found[f"{family}/{host.name}{file.path}"] = file.content
         lines = []
         for stage in STAGES:
@@ -137,8 +137,8 @@ def test_shell_files_pass_shellcheck() -> None:
 @pytest.mark.parametrize("init", ["systemd", "script"])
 def test_hosts_without_systemd_get_a_plain_script(init: str) -> None:
     cluster = load("guide")
-    facts = dataclasses.replace(assumed("debian"), init=init)
-    paths = {file.path: file for file in rendered.files(cluster, cluster.hosts[0], facts)}
+    facts = dataclasses.replace(make_typical_facts("debian"), init=init)
+    paths = {file.path: file for file in rendered.render_host(cluster, cluster.hosts[0], facts)}
     assert ("/etc/init.d/zookeeper" in paths) == (init == "script")
     assert ("/etc/systemd/system/zookeeper.service" in paths) == (init == "systemd")
     script = paths.get("/etc/init.d/zookeeper")
@@ -149,7 +149,9 @@ def test_hosts_without_systemd_get_a_plain_script(init: str) -> None:
 
 def test_environment_files_are_read_by_a_shell(tmp_path: Path) -> None:
     cluster = load("odd")
-    files = {file.path: file for file in rendered.files(cluster, cluster.host("w1"), assumed("debian"))}
+    files = {
+        file.path: file for file in rendered.render_host(cluster, cluster.host("w1"), make_typical_facts("debian"))
+    }
     for path in files:
         target = tmp_path / path.lstrip("/")
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -166,7 +168,9 @@ def test_environment_files_are_read_by_a_shell(tmp_path: Path) -> None:
 
 def test_marathon_gets_its_flags_and_shows_no_password(tmp_path: Path) -> None:
     cluster = load("odd")
-    files = {file.path: file for file in rendered.files(cluster, cluster.host("w1"), assumed("debian"))}
+    files = {
+        file.path: file for file in rendered.render_host(cluster, cluster.host("w1"), make_typical_facts("debian"))
+    }
     for path in ("/opt/marathon/bin/start-marathon", "/opt/marathon/conf/credentials.env"):
         target = tmp_path / path.lstrip("/")
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -246,7 +250,7 @@ def test_render_writes_files_once_whose_copies_would_fill_the_disk(
 @pytest.mark.parametrize("case", CASES)
 def test_files_that_follow_from_the_roles_of_a_host(case: str) -> None:
     """Two hosts with the same roles, and nothing else in common, get the same of them."""
-    cluster, facts = load(case), assumed("debian")
+    cluster, facts = load(case), make_typical_facts("debian")
     for host in cluster.hosts:
         other = dataclasses.replace(
             host,
@@ -259,17 +263,19 @@ def test_files_that_follow_from_the_roles_of_a_host(case: str) -> None:
             resources={"cpus": "99"},
         )
         for component in set(COMPONENT_NAMES) - rendered.OWN:
-            one, two = (rendered.of_component(component, cluster, each, facts) for each in (host, other))
+            one, two = (rendered.render_component(component, cluster, each, facts) for each in (host, other))
             assert one == two, component
-    assert rendered.all_files(cluster, facts) == {
-        host.name: rendered.files(cluster, host, facts) for host in cluster.hosts
+    assert rendered.render_all_hosts(cluster, facts) == {
+        host.name: rendered.render_host(cluster, host, facts) for host in cluster.hosts
     }
 
 
 def test_a_text_that_names_every_host_is_made_once() -> None:
-    cluster, facts = load("guide"), assumed("debian")
+    cluster, facts = load("guide"), make_typical_facts("debian")
     agents = [cluster.host(name) for name in ("a1", "a2")]
-    first, second = ({file.path: file.content for file in rendered.files(cluster, host, facts)} for host in agents)
+    first, second = (
+        {file.path: file.content for file in rendered.render_host(cluster, host, facts)} for host in agents
+    )
     naming = {path for path in first if all(host.address in first[path] for host in cluster.hosts)}
     assert naming >= {
         "/etc/hosts.block-hosts",
@@ -279,7 +285,7 @@ def test_a_text_that_names_every_host_is_made_once() -> None:
     }
     assert all(first[path] is second[path] for path in naming)
     smaller = dataclasses.replace(cluster, hosts=cluster.hosts[:-1])
-    for file in rendered.files(smaller, smaller.hosts[0], facts):
+    for file in rendered.render_host(smaller, smaller.hosts[0], facts):
         assert cluster.hosts[-1].address not in file.content, file.path
 
 
@@ -288,7 +294,7 @@ def test_the_resources_of_a_host_take_little_work() -> None:
     cluster = load("guide")
     many = tuple(dataclasses.replace(cluster.hosts[4], name=f"n{i}", address=f"10.0.1.{i}") for i in range(95))
     cluster = dataclasses.replace(cluster, hosts=(*cluster.hosts, *many))
-    facts = assumed("debian")
+    facts = make_typical_facts("debian")
 
     def render() -> object:
         return [resources_of(stage, cluster, host, facts) for host in cluster.hosts for stage in STAGES]

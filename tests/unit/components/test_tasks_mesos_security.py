@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
@@ -59,7 +59,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
 def placed(cluster: Cluster, name: str, folder: Path) -> dict[str, str]:
     """The environment of a host's program, with its files placed below a folder in place of the host's root."""
     host = cluster.host(name)
-    for item in mesos.resources(cluster, host, assumed("debian")):
+    for item in mesos.resources(cluster, host, make_typical_facts("debian")):
         if isinstance(item, File):
             path = folder / item.path.lstrip("/")
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -98,7 +98,7 @@ def test_an_agent_has_its_own_and_those_of_operators(cluster: Cluster, tmp_path:
 
 
 def test_marathon_registers_with_its_own(cluster: Cluster) -> None:
-    found = marathon.resources(cluster, cluster.host("m1"), assumed("debian"))
+    found = marathon.resources(cluster, cluster.host("m1"), make_typical_facts("debian"))
     script, secrets = (item for item in found[:2] if isinstance(item, File))
     assert "--mesos_authentication_principal marathon" in script.content
     assert "--mesos_authentication" in script.content.replace('"$@"', "").split()
@@ -108,7 +108,7 @@ def test_marathon_registers_with_its_own(cluster: Cluster) -> None:
 
 
 def test_the_probes_use_both(cluster: Cluster) -> None:
-    question = mesos_service.standing(cluster, cluster.host("m1"))
+    question = mesos_service.build_leadership_query(cluster, cluster.host("m1"))
     assert "openssl s_client" in question
     assert "/usr/local/etc/mesos/credentials" in question
 
@@ -122,13 +122,13 @@ def test_nothing_of_it_is_shown(cluster: Cluster) -> None:
 
 def test_switched_off_it_goes(cluster: Cluster) -> None:
     host = cluster.host("a1")
-    on = [item.id for item in mesos.resources(cluster, host, assumed("debian")) if isinstance(item, Command)]
+    on = [item.id for item in mesos.resources(cluster, host, make_typical_facts("debian")) if isinstance(item, Command)]
     assert on == ["key /usr/local/etc/mesos/executor_key"]
     plain = replace(cluster, mesos=replace(cluster.mesos, authentication=None, tls=None))
     plain = replace(plain, hosts=tuple(replace(each, certificate="", key=None) for each in plain.hosts))
     gone = {
         item.path
-        for item in mesos.resources(plain, plain.host("a1"), assumed("debian"))
+        for item in mesos.resources(plain, plain.host("a1"), make_typical_facts("debian"))
         if isinstance(item, FileReverted)
     }
     names = ("credential", "http_credentials", "acls.json", "certificate.pem", "key.pem", "ca.pem", "executor_key")
@@ -142,7 +142,7 @@ def test_another_prefix_takes_the_key_of_the_executors_along(cluster: Cluster, t
     moved = replace(cluster, mesos=replace(cluster.mesos, prefix=str(tmp_path)))
     (tmp_path / "etc/mesos").mkdir(parents=True)
     agent = Configured(flags={"jwt_secret_key": f"file://{old}"})
-    facts = replace(assumed("debian"), mesos=MesosFacts(agent=agent))
+    facts = replace(make_typical_facts("debian"), mesos=MesosFacts(agent=agent))
     [made] = [item for item in mesos.resources(moved, moved.host("a1"), facts) if isinstance(item, Command)]
     subprocess.run(["sh", "-c", f"record() {{ :; }}; {made.apply}"], check=True)
     assert (tmp_path / "etc/mesos/executor_key").read_text() == "key"

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.engine.failure_causes import classify_failure
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Mesos, MesosAgent, MesosMaster, Role
 from mesosctl.model.report import Result, Status
 from mesosctl.tasks.mesos import service as mesos_service
@@ -48,7 +48,7 @@ def master() -> Iterator[tuple[type[Master], Cluster]]:
 
 def needs(cluster: Cluster, *, is_worth_waiting: bool = False) -> str:
     """What the agent of a cluster says that it waits for."""
-    service = mesos_service.agent(cluster, cluster.hosts[0], assumed("debian"))
+    service = mesos_service.agent_service(cluster, cluster.hosts[0], make_typical_facts("debian"))
     result = subprocess.run(["sh", "-c", service.needs], capture_output=True, text=True, check=False)
     assert result.returncode == (75 if is_worth_waiting else 0)
     return result.stdout.strip()
@@ -88,7 +88,7 @@ class TestWhetherAnAgentIsRegistered:
         return handler, replace(cluster, mesos=mesos)
 
     def ready(self, cluster: Cluster) -> bool:
-        service = mesos_service.agent(cluster, cluster.hosts[0], assumed("debian"))
+        service = mesos_service.agent_service(cluster, cluster.hosts[0], make_typical_facts("debian"))
         return subprocess.run(["sh", "-c", service.ready]).returncode == 0
 
     @pytest.mark.parametrize(
@@ -115,7 +115,9 @@ class TestWhetherAnAgentIsRegistered:
         first = Host(name="a1", address="127.0.0.1", roles=frozenset({Role.AGENT}), work_dir="/nonexistent")
         cluster = replace(cluster, hosts=(first, *cluster.hosts))
 
-        checks = [mesos_service.agent(cluster, host, assumed("debian")).ready for host in cluster.hosts]
+        checks = [
+            mesos_service.agent_service(cluster, host, make_typical_facts("debian")).ready for host in cluster.hosts
+        ]
 
         assert [subprocess.run(["sh", "-c", check]).returncode for check in checks] == [1, 0]
 

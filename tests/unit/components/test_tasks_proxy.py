@@ -14,8 +14,8 @@ from urllib.request import proxy_bypass_environment  # type: ignore[attr-defined
 
 import pytest
 
-from mesosctl.engine.scripts import TELL, script
-from mesosctl.facts import Facts, assumed
+from mesosctl.engine.scripts import TELL, render_script
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts import proxy as proxy_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
@@ -61,7 +61,7 @@ def cluster(**changes: object) -> Cluster:
 
 
 def resources(cluster: Cluster, facts: Facts | None = None, host: str = "a1") -> dict[str, Resource]:
-    found = proxy.resources(cluster, cluster.host(host), facts or assumed("debian"))
+    found = proxy.resources(cluster, cluster.host(host), facts or make_typical_facts("debian"))
     assert len({resource.id for resource in found}) == len(found)
     return {resource.id: resource for resource in found}
 
@@ -99,7 +99,7 @@ def test_profile_is_read_by_shells(tmp_path: Path, shell: str) -> None:
 
 
 def test_tasks_reach_every_zone_of_the_names_directly() -> None:
-    proxies = {"no": no_proxy.for_environment(cluster())}
+    proxies = {"no": no_proxy.format_for_environment(cluster())}
     assert all(proxy_bypass_environment(f"web.marathon.{zone}:80", proxies) for zone in records.ZONES)
 
 
@@ -110,7 +110,7 @@ def test_only_agents_restart_for_the_profile(change: dict[str, object]) -> None:
 
 
 def test_the_authority_restarts_docker_only_on_agents() -> None:
-    facts = replace(assumed("redhat"), docker_engine=DockerFacts(running=True))
+    facts = replace(make_typical_facts("redhat"), docker_engine=DockerFacts(running=True))
     declared = (resources(cluster(ca="-----BEGIN"), facts, host) for host in ("a1", "m1"))
     assert [found["the proxy's certificate authority"].notify for found in declared] == [("docker",), ()]
 
@@ -127,7 +127,7 @@ def test_containers_get_the_variables_that_they_do_not_set(tmp_path: Path, monke
 
 
 def test_urllib_goes_direct_where_it_should() -> None:
-    proxies = {"no": no_proxy.for_environment(cluster())}
+    proxies = {"no": no_proxy.format_for_environment(cluster())}
     direct = ["10.0.0.1", "m1", "corp.example", "x.corp.example", "localhost"]
     assert [bool(proxy_bypass_environment(name, proxies)) for name in direct] == [True] * 5
     assert not proxy_bypass_environment("notcorp.example", proxies)
@@ -155,7 +155,7 @@ def test_wget2_gets_settings_that_it_ignores_in_the_login_shell() -> None:
     assert settings(cluster(username=None, password=None)) == {}
     without = cluster(tools=ProxyTools(profile=False))
     addresses = dict.fromkeys(("http-proxy", "https-proxy"), "http://web-proxy.corp:8080/")
-    assert settings(without) == {**addresses, **login, "no-proxy": no_proxy.for_environment(without)}
+    assert settings(without) == {**addresses, **login, "no-proxy": no_proxy.format_for_environment(without)}
 
 
 @pytest.mark.needs("systemd-analyze")
@@ -192,18 +192,18 @@ def test_apt_goes_directly_to_the_sources_in_a_domain(tmp_path: Path) -> None:
     (folder / "sources.list.d/a.list.save").write_text("deb http://ignored.corp.example/debian stable main\n")
     (folder / "mirrors").write_text("https://three.corp.example/debian\tpriority:1\n")
 
-    program = script("facts/proxy.sh", {"n": "-", "proxy_files": "", "proxy_sources": "1"})
+    program = render_script("facts/proxy.sh", {"n": "-", "proxy_files": "", "proxy_sources": "1"})
     printed = subprocess.check_output(["sh", "-c", TELL + program.replace(" /etc/", f" {tmp_path}/etc/")], text=True)
     answer = PrintedValues("-")
     for line in printed.splitlines():
-        answer.line(line)
-    facts = replace(assumed("debian"), proxy_files=proxy_facts.read(answer))
+        answer.add_line(line)
+    facts = replace(make_typical_facts("debian"), proxy_files=proxy_facts.read(answer))
 
     direct = re.findall(
         r"Acquire::https::Proxy::(\S+)", content(resources(cluster(), facts), f"file {package_managers.APT_CONF}")
     )
     in_domain = {"One.corp.example", "two.corp.example", "three.corp.example", "corp.example"}
-    assert set(direct) == {*no_proxy.exact(cluster()), *in_domain}
+    assert set(direct) == {*no_proxy.list_exact_hosts(cluster()), *in_domain}
     assert "hush" not in printed
 
 
@@ -213,15 +213,19 @@ def test_apt_goes_directly_to_the_sources_in_a_domain(tmp_path: Path) -> None:
 def test_apt_goes_directly_to_the_repositories_that_the_run_adds(mesos: MesosPackages) -> None:
     docker = replace(cluster().docker, repository="https://b.corp.example/docker")
     mirrored = replace(cluster(), distribution=mesos, docker=docker)
-    assert no_proxy.for_apt(mirrored, ()) == (*no_proxy.exact(mirrored), "a.corp.example", "b.corp.example")
+    assert no_proxy.list_for_apt(mirrored, ()) == (
+        *no_proxy.list_exact_hosts(mirrored),
+        "a.corp.example",
+        "b.corp.example",
+    )
 
 
 def test_docker_variables_where_the_unit_or_script_reads_them() -> None:
-    facts = replace(assumed("redhat"), docker_unit_files=("/etc/sysconfig/docker",))
+    facts = replace(make_typical_facts("redhat"), docker_unit_files=("/etc/sysconfig/docker",))
     block = content(resources(cluster(), facts), "block proxy in /etc/sysconfig/docker")
     assert block.startswith('HTTP_PROXY="http://')
     assert "block proxy in /etc/sysconfig/docker" not in resources(cluster(), replace(facts, docker_unit_files=()))
-    without_systemd = resources(cluster(), replace(assumed("debian"), init="script"))
+    without_systemd = resources(cluster(), replace(make_typical_facts("debian"), init="script"))
     assert content(without_systemd, "block proxy in /etc/default/docker").startswith("export HTTP_PROXY=")
 
 
@@ -262,7 +266,7 @@ FOREIGN = """<?xml version="1.0"?>
     ],
 )
 def test_maven_merge_keeps_what_is_foreign(existing: str) -> None:
-    facts = replace(assumed("debian"), files={"/root/.m2/settings.xml": existing})
+    facts = replace(make_typical_facts("debian"), files={"/root/.m2/settings.xml": existing})
     once = content(resources(cluster(), facts), "file /root/.m2/settings.xml")
     again = replace(facts, files={"/root/.m2/settings.xml": once})
     assert content(resources(cluster(), again), "file /root/.m2/settings.xml") == once
@@ -277,9 +281,9 @@ def test_maven_merge_keeps_what_is_foreign(existing: str) -> None:
 
 @pytest.mark.parametrize("existing", ["<settings>", "not xml", "<project></project>", "<settings>\udce9</settings>"])
 def test_maven_settings_that_cannot_be_read_are_left_alone(existing: str) -> None:
-    facts = replace(assumed("debian"), files={"/root/.m2/settings.xml": existing})
+    facts = replace(make_typical_facts("debian"), files={"/root/.m2/settings.xml": existing})
     assert "file /root/.m2/settings.xml" not in resources(cluster(), facts)
-    assert list(maven.unmergeable(cluster(), facts)) == ["/root/.m2/settings.xml"]
+    assert list(maven.find_unmergeable_files(cluster(), facts)) == ["/root/.m2/settings.xml"]
 
 
 @pytest.mark.needs("git")
@@ -343,7 +347,7 @@ def test_dnf_gets_the_password_as_it_is() -> None:
     parser = configparser.RawConfigParser(strict=False)
     parser.read_string(
         "[main]\ngpgcheck=1\n[other]\nx=1\n"
-        + content(resources(cluster(), assumed("redhat")), "block proxy in /etc/dnf/dnf.conf")
+        + content(resources(cluster(), make_typical_facts("redhat")), "block proxy in /etc/dnf/dnf.conf")
     )
     assert parser["main"]["proxy_password"] == PASSWORD
     assert parser["main"]["proxy"] == "http://web-proxy.corp:8080/"
@@ -365,7 +369,7 @@ OFF = ProxyTools(**dict.fromkeys(ProxyTools.__annotations__, False))
 @pytest.mark.parametrize("family", ["debian", "redhat"])
 @pytest.mark.parametrize("change", [{"tools": OFF}, {"http": None, "https": None, "ftp": None}])
 def test_settings_of_disabled_tools_are_restored(family: str, change: dict[str, object]) -> None:
-    facts = assumed(family)
+    facts = make_typical_facts(family)
     on, off = resources(cluster(), facts), resources(cluster(**change), facts)
     managed = {identity for identity, resource in on.items() if isinstance(resource, File | Block)}
     assert managed <= set(off)
@@ -377,7 +381,7 @@ def test_settings_of_disabled_tools_are_restored(family: str, change: dict[str, 
 
 
 def test_every_spelling_of_the_password_is_masked() -> None:
-    found = resources(cluster(), replace(assumed("redhat"), docker_unit_files=("/etc/sysconfig/docker",)))
+    found = resources(cluster(), replace(make_typical_facts("redhat"), docker_unit_files=("/etc/sysconfig/docker",)))
     found |= resources(cluster())
     mask = Mask(cluster())
     for resource in found.values():
@@ -398,7 +402,7 @@ def test_only_mirrors_behind_the_proxy_get_a_note() -> None:
 
 def test_advice_names_what_tools_cannot_express() -> None:
     text = "\n".join(
-        [*proxy_advice.warnings(cluster()), *proxy_advice.login_notes(cluster()), *no_proxy.limitations(cluster())]
+        [*proxy_advice.warnings(cluster()), *proxy_advice.login_notes(cluster()), *no_proxy.list_limitations(cluster())]
     )
     for part in (
         "urllib",

@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from mesosctl import tasks, templates
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, DockerSettings, Host, Java, Proxy, ProxyTools, ProxyUrl, Role, SelinuxMode, Ssh
 from mesosctl.resources.types import Block, Command, File, FileReverted, Packages, Service, SettingLine
 from mesosctl.tasks import selinux
@@ -29,7 +29,7 @@ from mesosctl.templates import filters
 AGENT = Host(name="a1", address="10.0.0.1", roles=frozenset({Role.AGENT}))
 SERVER = Host(name="z1", address="10.0.0.2", roles=frozenset({Role.ZOOKEEPER}), zookeeper_id=1)
 CLUSTER = Cluster(name="c", path=Path("i"), state_dir=Path("s"), hosts=(AGENT, SERVER))
-DEBIAN, REDHAT = assumed("debian"), assumed("redhat")
+DEBIAN, REDHAT = make_typical_facts("debian"), make_typical_facts("redhat")
 
 
 @pytest.mark.parametrize(
@@ -202,9 +202,9 @@ def test_stages_list_each_component_once_and_in_order() -> None:
         module = tasks.module_of(name)
         assert module.TITLE
         assert module.__doc__
-    assert tasks.stage("packages").name == "packages"
+    assert tasks.get_stage("packages").name == "packages"
     with pytest.raises(KeyError):
-        tasks.stage("none")
+        tasks.get_stage("none")
 
 
 class Values(NamedTuple):
@@ -216,7 +216,7 @@ def test_a_template_cannot_print_what_is_not_quoted(tmp_path: Path, monkeypatch:
     (tmp_path / "quoted.j2").write_text("{{ value | sh }}")
     (tmp_path / "unknown.j2").write_text("{% if valeu %}x{% endif %}")
     monkeypatch.setattr(templates, "FOLDER", tmp_path)
-    templates._environment.cache_clear()
+    templates._get_environment.cache_clear()
     try:
         assert templates.render("quoted", Values("a b")) == "'a b'"
         with pytest.raises(TypeError, match="without a filter"):
@@ -224,7 +224,7 @@ def test_a_template_cannot_print_what_is_not_quoted(tmp_path: Path, monkeypatch:
         with pytest.raises(Exception, match="valeu"):
             templates.render("unknown", Values("a b"))
     finally:
-        templates._environment.cache_clear()
+        templates._get_environment.cache_clear()
 
 
 @pytest.mark.parametrize("name", sorted(filters.FILTERS))
@@ -266,7 +266,7 @@ class TestTransactions:
 
     def packages(self, stage: str, facts=DEBIAN, **settings) -> dict[str, Packages]:
         cluster = replace(CLUSTER, hosts=(self.HOST,), **settings)
-        resources = tasks.resources_of(tasks.stage(stage), cluster, self.HOST, facts)
+        resources = tasks.resources_of(tasks.get_stage(stage), cluster, self.HOST, facts)
         return {item.names[0]: item for item in resources if isinstance(item, Packages)}
 
     def test_a_new_debian_host_needs_one(self) -> None:

@@ -12,8 +12,8 @@ from click.testing import CliRunner
 from cryptography import x509
 
 from mesosctl.cli.setup.render import render
-from mesosctl.engine.scripts import script
-from mesosctl.facts import assumed
+from mesosctl.engine.scripts import render_script
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.inspection.check import zookeeper_tls
 from mesosctl.inspection.doctor import diagnose
@@ -23,11 +23,11 @@ from mesosctl.model import TlsPhase
 from mesosctl.problems import Severity
 from mesosctl.resources.types import File, FileReverted
 from mesosctl.security import certificates, vault
-from mesosctl.tasks import resources_of, stage
+from mesosctl.tasks import get_stage, resources_of
 from mesosctl.tasks.zookeeper import tls
 
 OFF, ACCEPTED, USED, REQUIRED = TlsPhase
-NEW = assumed("debian")
+NEW = make_typical_facts("debian")
 INVENTORY = """\
 name: demo
 hosts:
@@ -58,7 +58,7 @@ def declare(tmp_path, monkeypatch):
 
 
 def files(cluster, host):
-    found = resources_of(stage("configure"), cluster, cluster.host(host), NEW)
+    found = resources_of(get_stage("configure"), cluster, cluster.host(host), NEW)
     return {item.path.rpartition("/")[2]: item for item in found if isinstance(item, File)}
 
 
@@ -72,7 +72,7 @@ def servers(cluster, *phases, **more):
 
     def server(phase):
         records = frozenset((tls.KEYSTORE, tls.TRUSTSTORE) if phase else ())
-        settings = tls.settings(tls.in_phase(cluster, phase))
+        settings = tls.build_settings(tls.with_phase(cluster, phase))
         its = ZooKeeperFacts(config="read", ours=True, mode="follower", settings=settings, records=records)
         return replace(NEW, zookeeper=replace(its, **more))
 
@@ -80,14 +80,14 @@ def servers(cluster, *phases, **more):
 
 
 def phases(cluster, facts):
-    return tls.phases(tls.keep_current_phase(cluster, facts), facts)
+    return tls.plan_phases(tls.keep_current_phase(cluster, facts), facts)
 
 
 def test_a_new_cluster_requires_tls_from_the_start(declare):
     facts = dict.fromkeys(("z1", "z2", "z3"), NEW)
     cluster = tls.keep_current_phase(declare(), facts)
     found = files(cluster, "z1")
-    assert tls.phases(cluster, facts) == []
+    assert tls.plan_phases(cluster, facts) == []
     assert {"sslQuorum=true", "portUnification=false"} <= set(found["zoo.cfg"].content.splitlines())
     keystore = found["keystore.pem"]
     assert (keystore.owner, keystore.mode, keystore.secret) == ("zookeeper", "0600", True)
@@ -124,7 +124,7 @@ def test_servers_stay_at_most_one_phase_apart_after_any_interruption(declare, mo
     cluster = declare(more)
     for running in (each for each in product(TlsPhase, repeat=3) if max(each) - min(each) <= 1):
         facts = servers(cluster, *running)
-        for phase in phases(cluster, facts) or [tls.phase_of(tls.keep_current_phase(cluster, facts))]:
+        for phase in phases(cluster, facts) or [tls.get_phase(tls.keep_current_phase(cluster, facts))]:
             assert all(abs(phase - other) <= 1 for other in running)
             running = (phase,)
         assert running == (goal,)
@@ -144,7 +144,7 @@ def test_a_stopped_ensemble_skips_the_phases_only_if_all_servers_are_known(decla
 def test_servers_that_were_left_behind_do_not_hold_back_those_that_serve(declare):
     cluster = declare()
     facts = servers(cluster, OFF, OFF, OFF, mode="idle") | servers(cluster, REQUIRED)
-    assert tls.phase_of(tls.keep_current_phase(cluster, facts)) is REQUIRED
+    assert tls.get_phase(tls.keep_current_phase(cluster, facts)) is REQUIRED
 
 
 def test_clients_wait_until_the_servers_accept_tls(declare):
@@ -155,8 +155,8 @@ def test_clients_wait_until_the_servers_accept_tls(declare):
 
 @pytest.mark.parametrize(("phase", "removed"), [(ACCEPTED, False), (OFF, True)])
 def test_a_server_keeps_its_key_until_tls_is_off(declare, phase, removed):
-    cluster = tls.in_phase(declare(""), phase)
-    found = resources_of(stage("configure"), cluster, cluster.host("z1"), servers(cluster, USED)["z1"])
+    cluster = tls.with_phase(declare(""), phase)
+    found = resources_of(get_stage("configure"), cluster, cluster.host("z1"), servers(cluster, USED)["z1"])
     assert (FileReverted(path=tls.KEYSTORE) in found) is removed
 
 
@@ -177,7 +177,7 @@ def test_old_releases_do_without_tls(declare, more, system, running, old):
     name, release = system.split(" ")
     cluster = declare(more)
     facts = {"z1": replace(NEW, os_id=name, os_version=release, zookeeper=ZooKeeperFacts(version=running))}
-    assert tls.old_version(cluster, facts) == old
+    assert tls.find_too_old_version(cluster, facts) == old
     assert bool(clients(tls.keep_current_phase(cluster, facts))) is not bool(old)
 
 
@@ -194,7 +194,7 @@ def test_old_releases_do_without_tls(declare, more, system, running, old):
 )
 def test_check_says_what_is_not_encrypted(declare, more, phase, severity, words):
     cluster = declare(more)
-    [finding] = zookeeper_tls.findings(cluster, servers(cluster, phase))
+    [finding] = zookeeper_tls.check_zookeeper_tls(cluster, servers(cluster, phase))
     assert finding.severity is severity
     assert words in finding.text
 
@@ -202,14 +202,14 @@ def test_check_says_what_is_not_encrypted(declare, more, phase, severity, words)
 @pytest.mark.parametrize(("more", "days", "stops"), [(SECURE, 799, False), (SECURE, 801, True), (WITHOUT, 801, False)])
 def test_doctor_advises_a_full_stop_once_peers_would_reject_each_other(declare, more, days, stops):
     cluster = declare(more)
-    vault.keep(cluster)
+    vault.store_vault(cluster)
     [cause] = diagnose(cluster, {}, (), ClusterStatus(hosts=()), datetime.now(UTC) + timedelta(days=days))
     assert ("stop-cluster" in cause.fix) is stops
 
 
 def test_authorities_of_the_same_moment_have_different_names():
     now = datetime.now(UTC)
-    made = [certificates.authority("demo" * 20, now).certificate.encode() for _ in range(2)]
+    made = [certificates.create_ca("demo" * 20, now).certificate.encode() for _ in range(2)]
     assert len({x509.load_pem_x509_certificate(each).subject for each in made}) == 2
 
 
@@ -229,7 +229,7 @@ def test_no_rollback_across_a_change_of_tls(tmp_path, name, before, now, refused
     path.write_text(now)
     (former / "files" / str(path).replace("/", "%")).write_text(before)
     (former / "paths").write_text(f"{path} file - -\n")
-    program = script(
+    program = render_script(
         "operations/upgrade/rollback.sh", dict.fromkeys(("release", "former_release", "zookeeper"), f"{tmp_path}/none")
     )
     output = subprocess.check_output(["sh", "-c", f'S={tmp_path}; tell() {{ echo "$@"; }}\n{program}'], text=True)

@@ -14,8 +14,8 @@ from mesosctl.engine.limit import Limit
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.workflow import steps_for
 
-SYSTEM = requirements.named("debian:12", "x86_64")
-ROCKY = requirements.named("rocky:9", "x86_64")
+SYSTEM = requirements.parse_system("debian:12", "x86_64")
+ROCKY = requirements.parse_system("rocky:9", "x86_64")
 STEPS = steps_for(Limit(hosts=(), stages=None))
 
 
@@ -36,12 +36,12 @@ class Looked:
         def ask_one(*arguments: object, **options: object) -> PrintedValues:
             answer = PrintedValues("n")
             for line in lines:
-                answer.line(f"n {line}")
+                answer.add_line(f"n {line}")
             return answer
 
         monkeypatch.setattr("mesosctl.operations.bundles.offline.ask_one", ask_one)
         self.cluster = cluster(distribution="preinstalled")
-        self.facts = {host: requirements.fresh(system)}
+        self.facts = {host: requirements.make_fresh_host_facts(system)}
         self.alive = [self.cluster.host(host)]
         self.options = SimpleNamespace(host_timeout=1)
 

@@ -16,11 +16,11 @@ import pytest
 import mesosctl
 from mesosctl.distribution import bundled, dependencies
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret
 from mesosctl.model.distribution import Platform
 from mesosctl.tasks.common import runtime_programs
-from mesosctl.tasks.mesos.python import platform_of, python_of
+from mesosctl.tasks.mesos.python import choose_python, platform_of
 from tests.unit.imports import SHARED, imports_of
 
 PACKAGE = Path(mesosctl.__file__).parent
@@ -43,7 +43,7 @@ def test_runtime_imports_match_the_bundle_and_pyproject() -> None:
     names = imported(PACKAGE / "runtime").union(*(imported(PACKAGE / name) for name in SHARED))
     outside = {name.split(".")[0] for name in names} - sys.stdlib_module_names - {"mesosctl"}
     wanted = {packages[name][0] for name in outside}
-    assert set(dependencies.DIRECT) <= wanted <= dependencies.needed(HERE).found.keys()
+    assert set(dependencies.DIRECT) <= wanted <= dependencies.resolve_dependencies(HERE).found.keys()
     project = tomllib.loads((PACKAGE.parent / "pyproject.toml").read_text())["project"]
     named = {re.split("[^a-z]", requirement)[0] for requirement in project["dependencies"]}
     assert set(dependencies.DIRECT) <= named
@@ -53,7 +53,7 @@ def test_runtime_imports_match_the_bundle_and_pyproject() -> None:
 def prefix(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A bundle for this machine's own Python, packed and unpacked."""
     folder = tmp_path_factory.mktemp("bundles")
-    packed = bundled.bundle(HERE, folder)
+    packed = bundled.ensure_bundle(HERE, folder)
     subprocess.run(["tar", "-xf", packed.path, "-C", folder], check=True)
     (folder / "mesos").rename(folder / "elsewhere")
     return folder / "elsewhere"
@@ -109,10 +109,10 @@ def test_scripts_pass_shellcheck(prefix: Path) -> None:
 
 
 def test_the_same_content_makes_the_same_bytes(tmp_path: Path) -> None:
-    first, second = bundled.bundle(HERE, tmp_path / "a"), bundled.bundle(HERE, tmp_path / "b")
+    first, second = bundled.ensure_bundle(HERE, tmp_path / "a"), bundled.ensure_bundle(HERE, tmp_path / "b")
     assert first.sha256 == second.sha256
     written = first.path.stat().st_mtime_ns
-    assert bundled.bundle(HERE, tmp_path / "a") == first
+    assert bundled.ensure_bundle(HERE, tmp_path / "a") == first
     assert first.path.stat().st_mtime_ns == written, "packed once"
 
 
@@ -122,7 +122,7 @@ def test_another_python_is_fetched_for_with_pip(tmp_path: Path, monkeypatch: pyt
     assert not dependencies.installed_fits(other)
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     with pytest.raises(MesosctlError, match=r"for Python 3.12 on aarch64 \(glibc 2.34\)") as told:
-        bundled.bundle(other, tmp_path)
+        bundled.ensure_bundle(other, tmp_path)
     assert "No matching distribution found" in str(told.value)
 
 
@@ -199,7 +199,7 @@ def test_pip_falls_back_to_the_inventorys_proxy(tmp_path: Path, monkeypatch: pyt
         proxies.append(environment["https_proxy"])
         raise MesosctlError(f"cannot be fetched:\n{proxies[-1]} failed")
 
-    monkeypatch.setattr(dependencies, "_pip", fail)
+    monkeypatch.setattr(dependencies, "_run_pip", fail)
     monkeypatch.setenv("https_proxy", "http://own:1/")
     proxy = Proxy(https=ProxyUrl("http", "declared", 2), username="anna", password=Secret("env:P", "open-sesame"))
     cluster = Cluster(name="c", path=Path("inventory.yaml"), state_dir=tmp_path, hosts=(), proxy=proxy)
@@ -224,8 +224,8 @@ def host_of(*roles: Role) -> Host:
 @pytest.mark.parametrize(
     ("facts", "path", "package"),
     [
-        (assumed("debian"), "/usr/bin/python3.11", "python3"),
-        (assumed("redhat"), "/usr/bin/python3.12", "python3.12"),
+        (make_typical_facts("debian"), "/usr/bin/python3.11", "python3"),
+        (make_typical_facts("redhat"), "/usr/bin/python3.12", "python3.12"),
         (
             Facts(
                 os_id="ubuntu",
@@ -241,28 +241,28 @@ def host_of(*roles: Role) -> Host:
     ],
 )
 def test_the_python_of_a_host(facts: Facts, path: str, package: str) -> None:
-    python = python_of(facts)
+    python = choose_python(facts)
     assert python is not None
     assert (python.path, python.package) == (path, package)
 
 
 def test_only_masters_and_agents_need_one() -> None:
-    assert platform_of(host_of(Role.ZOOKEEPER), assumed("debian")) is None
-    assert platform_of(host_of(Role.AGENT), assumed("debian")) is not None
+    assert platform_of(host_of(Role.ZOOKEEPER), make_typical_facts("debian")) is None
+    assert platform_of(host_of(Role.AGENT), make_typical_facts("debian")) is not None
     alpine = Facts(os_id="alpine", os_version="3.20", family="", package_manager="", init="script")
-    assert python_of(alpine) is None
+    assert choose_python(alpine) is None
 
 
 def test_a_bundle_is_made_for_each_platform(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     made: list[Platform] = []
-    monkeypatch.setattr(bundled, "bundle", lambda platform, *_: made.append(platform))
+    monkeypatch.setattr(bundled, "ensure_bundle", lambda platform, *_: made.append(platform))
     hosts = tuple(
         Host(name=name, address=name, roles=frozenset({Role.AGENT if name != "z" else Role.ZOOKEEPER}))
         for name in ("a", "b", "c", "z", "unreachable")
     )
     cluster = Cluster(name="c", hosts=hosts, path=tmp_path, state_dir=tmp_path)
     families = {"a": "debian", "b": "debian", "c": "redhat", "z": "debian"}
-    bundled.ensure(cluster, {name: assumed(family) for name, family in families.items()})
+    bundled.attach_bundles(cluster, {name: make_typical_facts(family) for name, family in families.items()})
     assert [platform.libc for platform in made] == ["glibc 2.36", "glibc 2.34"]
 
 

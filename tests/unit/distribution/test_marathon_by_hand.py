@@ -13,7 +13,7 @@ CHECK = "lib/mesosctl/marathon-by-hand.sh"
 
 @pytest.fixture(scope="module")
 def release():
-    return bundled.entries(
+    return bundled.collect_entries(
         Platform(interpreter="/usr/bin/python3", python=(3, 11), architecture="x86_64", libc="glibc 2.36"), {}
     )
 

@@ -21,7 +21,7 @@ from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.model import DockerSettings, Zookeeper
 from mesosctl.model.distribution import MesosPackages, Tarball
 from mesosctl.operations.bundles.offline import BundleSource
-from mesosctl.operations.parts.services import start_steps
+from mesosctl.operations.parts.services import make_start_steps
 from mesosctl.operations.workflow import Step
 from mesosctl.problems import Problem, Severity
 from mesosctl.resources.types import Delivery, Packages
@@ -101,7 +101,7 @@ class TestTheFile:
 
 class TestRequirements:
     def test_packages_of_all_components(self) -> None:
-        assert requirements.complete(cluster(), SYSTEM).components == {
+        assert requirements.add_required_packages(cluster(), SYSTEM).components == {
             "Docker engine": ("docker.io", "ca-certificates"),
             "Java": ("default-jre-headless",),
             "ZooKeeper software": ("libzookeeper-java",),
@@ -111,7 +111,10 @@ class TestRequirements:
 
     def test_no_package_where_the_inventory_has_a_tarball(self) -> None:
         zookeeper = Zookeeper(tarball=Tarball("https://mirror.example/zk.tar.gz", "0" * 64))
-        assert "ZooKeeper software" not in requirements.complete(cluster(zookeeper=zookeeper), SYSTEM).components
+        assert (
+            "ZooKeeper software"
+            not in requirements.add_required_packages(cluster(zookeeper=zookeeper), SYSTEM).components
+        )
 
     @pytest.mark.parametrize(
         ("changes", "system", "why"),
@@ -122,15 +125,15 @@ class TestRequirements:
     )
     def test_what_no_bundle_can_have_is_refused(self, changes: dict[str, Any], system: TargetSystem, why: str) -> None:
         with pytest.raises(RefusedError, match=why):
-            requirements.refuse(cluster(**changes), [system])
+            requirements.check_bundle_possible(cluster(**changes), [system])
 
     def test_a_system_that_is_not_known(self) -> None:
         with pytest.raises(UsageError, match="centos:7"):
-            requirements.named("centos:7", "x86_64")
+            requirements.parse_system("centos:7", "x86_64")
 
 
 def deliveries(source: BundleSource, run: Looked) -> list[Delivery]:
-    first = source.steps([])[0]
+    first = source.wrap_steps([])[0]
     host = run.alive[0]
     return cast("list[Delivery]", list(first.resources(run.cluster, host, run.facts[host.name])))
 
@@ -157,13 +160,13 @@ class TestOnAHost:
         run, source = Looked(monkeypatch, "h2"), BundleSource(made.path)
         run.cluster = replace(run.cluster, docker=DockerSettings(source=docker))
         source.gather_packages(cast(Any, run), STEPS)
-        found = source.steps(STEPS)[-1].resources(run.cluster, run.cluster.host("h2"), run.facts["h2"])
+        found = source.wrap_steps(STEPS)[-1].resources(run.cluster, run.cluster.host("h2"), run.facts["h2"])
         assert [item.id for item in found] == [*images, "cleanup of uploaded files"]
 
     def test_the_file_is_not_needed_where_nothing_is_installed(self, monkeypatch: pytest.MonkeyPatch) -> None:
         run, source = Looked(monkeypatch, "h2"), BundleSource(Path("missing.tar"))
-        source.gather_packages(cast(Any, run), start_steps())
-        for step in source.steps([])[:1]:
+        source.gather_packages(cast(Any, run), make_start_steps())
+        for step in source.wrap_steps([])[:1]:
             assert step.resources(run.cluster, run.alive[0], run.facts["h2"]) == []
         with pytest.raises(MesosctlError, match=r"missing\.tar"):
             source.gather_packages(cast(Any, run), STEPS)
@@ -186,9 +189,9 @@ class TestOnAHost:
 
     def test_packages_come_from_the_bundle_alone(self, made: OfflineBundle) -> None:
         packages = Packages(names=("a",), manager="apt")
-        step = Step(tasks.stage("packages"), lambda cluster, host, facts: [packages])
-        parts, software, images = BundleSource(made.path).steps([step])
-        (found,) = software.resources(cluster(), cluster().hosts[0], requirements.fresh(SYSTEM))
+        step = Step(tasks.get_stage("packages"), lambda cluster, host, facts: [packages])
+        parts, software, images = BundleSource(made.path).wrap_steps([step])
+        (found,) = software.resources(cluster(), cluster().hosts[0], requirements.make_fresh_host_facts(SYSTEM))
         assert isinstance(found, Packages)
         assert found.local_source == "/var/lib/mesosctl/source"
         assert (parts.stage.name, images.stage.name) == ("bundle", "images")
@@ -203,7 +206,7 @@ class TestOnAHost:
                 "h2: it lacks ca-certificates",
             ),
             (["conflict a : Depends: c"], SYSTEM, "conflict with those on the host: a : Depends: c"),
-            ([], requirements.named("debian:13", "x86_64"), "for debian:12 x86_64, not debian:13 x86_64"),
+            ([], requirements.parse_system("debian:13", "x86_64"), "for debian:12 x86_64, not debian:13 x86_64"),
         ],
     )
     def test_a_bundle_that_lacks_something(
@@ -214,7 +217,7 @@ class TestOnAHost:
             source.gather_packages(cast(Any, Looked(monkeypatch, "h2", *lines, system=system)), STEPS)
         assert "mesosctl bundle create INVENTORY --os debian:1" in str(refused.value)
         error = Problem("package-source", ("h2",), "unreachable")
-        assert source.finding(error).severity is Severity.ERROR
+        assert source.adjust_preflight_result(error).severity is Severity.ERROR
 
     @pytest.mark.parametrize(
         ("system", "address", "dropped"),
@@ -223,14 +226,14 @@ class TestOnAHost:
     def test_repositories_go_into_the_bundle_instead(self, system: TargetSystem, address: str, dropped: int) -> None:
         mesos = MesosPackages(("mesos",), "https://mirror.example", "https://mirror.example/key")
         wanted = cluster(docker=DockerSettings(source="docker"), distribution=mesos)
-        assert [each.address for each in requirements.repositories(wanted, system)] == [
+        assert [each.address for each in requirements.list_extra_repositories(wanted, system)] == [
             f"{wanted.docker.repository}/linux/{address}",
             mesos.repository,
         ]
         [step] = [each for each in STEPS if each.stage.name == "packages"]
         online, offline = (
-            {item.id for item in each.resources(wanted, wanted.host("h2"), requirements.fresh(system))}
-            for each in (step, BundleSource(Path()).steps([step])[1])
+            {item.id for item in each.resources(wanted, wanted.host("h2"), requirements.make_fresh_host_facts(system))}
+            for each in (step, BundleSource(Path()).wrap_steps([step])[1])
         )
         assert len(online - offline) == dropped
         assert not [name for name in offline if re.search(r"signing key|\.list$|\.repo$", name)]
@@ -241,11 +244,11 @@ class TestOnAHost:
             source.gather_packages(cast(Any, Looked(monkeypatch, "h2", system=rocky)), STEPS)
         assert "a mirror" in str(refused.value)
         error = Problem("package-source", ("h2",), "unreachable")
-        assert "a mirror" in source.finding(error).fix
+        assert "a mirror" in source.adjust_preflight_result(error).fix
 
     def test_the_preflight_check_asks_the_bundle(self, made: OfflineBundle) -> None:
         error = Problem("package-source", ("h1",), "unreachable")
-        assert BundleSource(made.path).finding(error).severity is Severity.OK
+        assert BundleSource(made.path).adjust_preflight_result(error).severity is Severity.OK
 
 
 class TestTarballs:

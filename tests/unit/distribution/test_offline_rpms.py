@@ -37,18 +37,20 @@ RPMS = ["docker-ce-27.0-1.el9.x86_64.rpm", "java-17-openjdk-headless-17.0.9+9-2.
 
 
 def test_reads_the_table_of_dnf() -> None:
-    assert dict(dnf.transaction(TABLE)) == {RPMS[0]: 1572864, RPMS[1]: 512, "old-1-1.noarch.rpm": 2048}
+    assert dict(dnf.parse_transaction_table(TABLE)) == {RPMS[0]: 1572864, RPMS[1]: 512, "old-1-1.noarch.rpm": 2048}
 
 
 def test_minor_releases_share_a_bundle() -> None:
-    facts = replace(requirements.fresh(ROCKY), os_version="9.4")
-    assert requirements.of_host(facts) == requirements.named("rocky:9.6", "x86_64") == ROCKY
+    facts = replace(requirements.make_fresh_host_facts(ROCKY), os_version="9.4")
+    assert requirements.detect_system(facts) == requirements.parse_system("rocky:9.6", "x86_64") == ROCKY
 
 
 @pytest.mark.parametrize("change", [{"os_version": "8.10"}, {"os_version": "10.0"}, {"package_manager": "yum"}])
 def test_untested_systems_are_refused(change: dict[str, Any]) -> None:
     with pytest.raises(RefusedError, match="no bundles for rocky"):
-        requirements.refuse(cluster(), [requirements.of_host(replace(requirements.fresh(ROCKY), **change))])
+        requirements.check_bundle_possible(
+            cluster(), [requirements.detect_system(replace(requirements.make_fresh_host_facts(ROCKY), **change))]
+        )
 
 
 @pytest.mark.parametrize(
@@ -60,7 +62,7 @@ def test_untested_systems_are_refused(change: dict[str, Any]) -> None:
     ],
 )
 def test_repo_files_belong_to_one_system(names: list[str], files: list[Path], why: str, tmp_path: Path) -> None:
-    systems = [requirements.named(name, "x86_64") for name in names]
+    systems = [requirements.parse_system(name, "x86_64") for name in names]
     with pytest.raises(UsageError, match=why):
         BundleMaker(cluster(), systems, [], tmp_path, files).prepare(lambda *progress: None)
 
@@ -101,7 +103,9 @@ def test_names_missing_programs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 def source(tmp_path: Path) -> BundleSource:
     (tmp_path / "part").touch()
     files = {f"{ROCKY.folder}/{name}": tmp_path / "part" for name in (ROCKY.index, "other-1-1.noarch.rpm", *RPMS)}
-    manifest = BundleManifest("", "", "demo", (requirements.complete(cluster(), ROCKY, ["other"]),), format=2)
+    manifest = BundleManifest(
+        "", "", "demo", (requirements.add_required_packages(cluster(), ROCKY, ["other"]),), format=2
+    )
     return BundleSource(contents.write(tmp_path / "fleet.tar", manifest, files).path)
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.distribution.tarball import ensure
+from mesosctl.distribution.tarball import ensure_declared
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Zookeeper
 from mesosctl.model.distribution import Tarball
@@ -39,22 +39,22 @@ def server(tmp_path: Path) -> Iterator[str]:
 
 def test_a_local_file_is_verified(tmp_path: Path) -> None:
     (tmp_path / "zk.tar.gz").write_bytes(CONTENT)
-    ensure(cluster(tmp_path, str(tmp_path / "zk.tar.gz")))
+    ensure_declared(cluster(tmp_path, str(tmp_path / "zk.tar.gz")))
     with pytest.raises(MesosctlError, match=f"its SHA-256 is {DIGEST}"):
-        ensure(cluster(tmp_path, str(tmp_path / "zk.tar.gz"), "0" * 64))
+        ensure_declared(cluster(tmp_path, str(tmp_path / "zk.tar.gz"), "0" * 64))
     with pytest.raises(MesosctlError, match="cannot be read"):
-        ensure(cluster(tmp_path, str(tmp_path / "other.tar.gz")))
+        ensure_declared(cluster(tmp_path, str(tmp_path / "other.tar.gz")))
 
 
 def test_an_address_is_fetched_once(tmp_path: Path, server: str) -> None:
     wanted = cluster(tmp_path, f"{server}/zk.tar.gz")
-    ensure(wanted)
+    ensure_declared(wanted)
     (tmp_path / "www" / "zk.tar.gz").unlink()
-    ensure(wanted)
+    ensure_declared(wanted)
     assert (tmp_path / "state" / "downloads" / DIGEST).read_bytes() == CONTENT
 
 
 def test_an_address_without_a_file_says_so(tmp_path: Path, server: str) -> None:
     with pytest.raises(MesosctlError, match="cannot be downloaded: File not found"):
-        ensure(cluster(tmp_path, f"{server}/no.tar.gz"))
+        ensure_declared(cluster(tmp_path, f"{server}/no.tar.gz"))
     assert not list((tmp_path / "state" / "downloads").glob("*"))

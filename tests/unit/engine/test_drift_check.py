@@ -10,7 +10,7 @@ import pytest
 from mesosctl.engine import drift_check
 from mesosctl.engine.run import ApplyingRun
 from mesosctl.engine.step import Step
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Status
 from mesosctl.operations import hooks, workflow
@@ -68,7 +68,7 @@ class Hosts:
         members = tuple(Host(name=name, address=name, roles=frozenset({Role.MASTER})) for name in NAMES)
         cluster = Cluster(name="c", path=Path("i"), state_dir=self.folder, hosts=members)
         with ApplyingRun(cluster, Mock(connect=self._connect), action="test") as run:
-            run.facts = dict.fromkeys(NAMES, assumed("debian"))
+            run.facts = dict.fromkeys(NAMES, make_typical_facts("debian"))
             workflow.run_stages(run, steps, mode, cluster=cluster)
         return run.report
 

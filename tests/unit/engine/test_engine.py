@@ -18,9 +18,15 @@ from mesosctl.engine.failure_causes import SIGNS, classify_failure
 from mesosctl.engine.gather import FactsReader
 from mesosctl.engine.host_program import HostProgram
 from mesosctl.engine.limit import parse
-from mesosctl.engine.rolling import RollingMember, canary, member, order, unsafe
+from mesosctl.engine.rolling import (
+    RollingMember,
+    check_quorum_for_restart,
+    plan_restart_order,
+    read_member_state,
+    split_at_canary,
+)
 from mesosctl.errors import RefusedError, UsageError
-from mesosctl.facts import Facts, ListeningPort, assumed
+from mesosctl.facts import Facts, ListeningPort, make_typical_facts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.model import Cluster, Host, Mesos, Proxy, ProxyUrl, Role, Secret
@@ -49,36 +55,36 @@ def members(**modes: str) -> dict[str, RollingMember]:
 
 class TestRolling:
     def test_a_new_ensemble_starts_together(self) -> None:
-        assert order(members(a="", b="", c=""), 2) == (["a", "b", "c"], [])
+        assert plan_restart_order(members(a="", b="", c=""), 2) == (["a", "b", "c"], [])
 
     def test_without_a_quorum_there_is_nothing_to_lose(self) -> None:
-        assert order(members(a="follower", b="", c=""), 2) == (["a", "b", "c"], [])
+        assert plan_restart_order(members(a="follower", b="", c=""), 2) == (["a", "b", "c"], [])
 
     def test_idle_members_first_and_the_leader_last(self) -> None:
-        assert order(members(a="leader", b="", c="follower"), 2) == (["b"], ["c", "a"])
+        assert plan_restart_order(members(a="leader", b="", c="follower"), 2) == (["b"], ["c", "a"])
 
     def test_a_restart_that_would_cost_the_quorum_is_refused(self) -> None:
-        failure = unsafe("a", members(a="leader", b="follower"), 3)
+        failure = check_quorum_for_restart("a", members(a="leader", b="follower"), 3)
         assert failure is not None
         assert failure.cause == "quorum"
 
     def test_members_with_nothing_to_do_need_no_turn(self) -> None:
         found = {"a": RollingMember("leader", restarts=False), "b": RollingMember("follower", restarts=True)}
-        assert order(found, 2) == (["a"], ["b"])
+        assert plan_restart_order(found, 2) == (["a"], ["b"])
 
     def test_without_a_quorum_to_lose_the_last_one_has_its_turn_too(self) -> None:
-        assert order(members(a="", b="leader"), 0) == (["a"], ["b"])
+        assert plan_restart_order(members(a="", b="leader"), 0) == (["a"], ["b"])
 
     def test_with_all_members_there_each_may_go(self) -> None:
-        assert unsafe("a", members(a="leader", b="follower", c="follower"), 3) is None
+        assert check_quorum_for_restart("a", members(a="leader", b="follower", c="follower"), 3) is None
 
     def test_a_single_server_may_restart(self) -> None:
-        assert unsafe("a", members(a="standalone"), 1) is None
+        assert check_quorum_for_restart("a", members(a="standalone"), 1) is None
 
     def test_one_host_restarts_before_the_others(self) -> None:
         found = {name: RollingMember("", restarts=name != "b") for name in "abcd"}
-        assert canary(found) == (["a", "b"], ["c", "d"])
-        assert canary({"a": RollingMember("", restarts=False)}) == (["a"], [])
+        assert split_at_canary(found) == (["a", "b"], ["c", "d"])
+        assert split_at_canary({"a": RollingMember("", restarts=False)}) == (["a"], [])
 
     @pytest.mark.parametrize(
         ("said", "restarts"),
@@ -89,7 +95,7 @@ class TestRolling:
         look.line("n 0 member follower")
         look.line(f"n 0 does {said}")
         look.line("n 0 pending a restart in a message decides nothing")
-        assert member(look) == RollingMember("follower", restarts)
+        assert read_member_state(look) == RollingMember("follower", restarts)
 
 
 class TestLimit:
@@ -158,21 +164,21 @@ class TestAudit:
     def test_a_run_and_a_killed_run(self, tmp_path: Path) -> None:
         made = cluster(tmp_path)
         report = Report(run_id="r1", cluster="demo", action="bootstrap", hosts={"m1": HostReport(host="m1")})
-        audit.begin(made, report, str)
+        audit.record_begin(made, report, str)
         report.hosts["m1"].failure = HostFailure(cause="refused", message="no")
-        audit.end(made, report, str, None)
-        audit.begin(made, Report(run_id="r2", cluster="demo", action="plan"), str)
-        first, second = audit.records(made)
+        audit.record_end(made, report, str, None)
+        audit.record_begin(made, Report(run_id="r2", cluster="demo", action="plan"), str)
+        first, second = audit.read_runs(made)
         assert (first["action"], first["result"], first["failed_hosts"]) == ("bootstrap", "failed", {"m1": "refused"})
         assert second["result"] == "no end"
         assert (tmp_path / "state" / "audit.jsonl").stat().st_mode & 0o777 == 0o600
 
     def test_a_torn_line_does_not_hide_the_others(self, tmp_path: Path) -> None:
         made = cluster(tmp_path)
-        audit.begin(made, Report(run_id="r1", cluster="demo", action="plan"), str)
+        audit.record_begin(made, Report(run_id="r1", cluster="demo", action="plan"), str)
         with (tmp_path / "state" / "audit.jsonl").open("a") as log:
             log.write('{"event": "be')
-        assert [record["run"] for record in audit.records(made)] == ["r1"]
+        assert [record["run"] for record in audit.read_runs(made)] == ["r1"]
 
 
 @pytest.mark.parametrize(("cause", "sign"), [(cause, sign) for cause, signs, _ in SIGNS for sign in signs])
@@ -252,8 +258,8 @@ def test_facts_are_read_from_lines_amid_noise() -> None:
         f"abc release /opt/mesos/1 {'a' * 64}",
         "abc end",
     ):
-        reader.line(line)
-    facts = reader.facts()
+        reader.add_line(line)
+    facts = reader.build_facts()
     assert reader.complete
     assert (facts.family, facts.package_manager, facts.init, facts.hostname) == ("debian", "apt", "systemd", "m1")
     assert facts.listeners == (
@@ -274,23 +280,23 @@ class TestRefusals:
         log = "/var/lib/mesos/replicated_log"
         master = Configured(runtime="apache", flags={"work_dir": "/var/lib/mesos", "quorum": "1"})
         its = MesosFacts(master=master, data=frozenset({log}))
-        return grown, {"m1": dataclasses.replace(assumed("debian"), mesos=its)}
+        return grown, {"m1": dataclasses.replace(make_typical_facts("debian"), mesos=its)}
 
     def test_a_refusal_names_the_safe_way_and_the_override(self, tmp_path: Path) -> None:
         with pytest.raises(RefusedError, match="nothing was changed") as caught:
-            refuse(safety_checks.refusals(*self.refusing(tmp_path)))
+            refuse(safety_checks.find_refusals(*self.refusing(tmp_path)))
         assert "Tasks and apps keep running" in str(caught.value)
         assert "--accept mesos-quorum-from-one" in str(caught.value)
 
     def test_accepted_changes_are_not_refused(self, tmp_path: Path) -> None:
-        refuse(safety_checks.refusals(*self.refusing(tmp_path)), Accepted(["mesos-quorum-from-one"]))
+        refuse(safety_checks.find_refusals(*self.refusing(tmp_path)), Accepted(["mesos-quorum-from-one"]))
 
     def test_only_what_may_be_accepted_can_be(self, tmp_path: Path) -> None:
         data = DataDirectory(path="/var/lib/zookeeper", snapshots=True, myid="9")
         settings = {"dataDir": data.path, "clientPort": "2181"}
         its = ZooKeeperFacts(config="read", ours=True, settings=settings, directories={data.path: data})
-        facts = {"m1": dataclasses.replace(assumed("debian"), zookeeper=its)}
+        facts = {"m1": dataclasses.replace(make_typical_facts("debian"), zookeeper=its)}
         with pytest.raises(RefusedError, match="m1: its ZooKeeper has the id 9") as caught:
-            refuse(safety_checks.refusals(cluster(tmp_path), facts), Accepted(["zookeeper-id"]))
+            refuse(safety_checks.find_refusals(cluster(tmp_path), facts), Accepted(["zookeeper-id"]))
         assert "to do it anyway" not in str(caught.value)
         assert "--accept zookeeper-id has no effect" in str(caught.value)

@@ -53,7 +53,7 @@ def test_installed_services_are_found_in_the_notes_on_a_host() -> None:
         *("components zookeeper|marathon", "enabled zookeeper", "enabled docker", "package curl"),
         *("recorded /etc/systemd/system/marathon.service", "recorded /var/lib/zookeeper"),
     ):
-        answer.line(f"x {line}")
+        answer.add_line(f"x {line}")
     host = mesos.read(answer)
     assert (host.installed, host.packages) == ({"zookeeper", "marathon"}, ("curl",))
 

@@ -1,14 +1,19 @@
 """The fix for a failed host names the command that was run."""
 
-from mesosctl.engine.failure_causes import advised_for, failure_of, lost, why_exiting
+from mesosctl.engine.failure_causes import (
+    adapt_fix_to_command,
+    make_connection_lost_error,
+    make_crash_loop_error,
+    to_host_failure,
+)
 
 
 def test_a_service_that_keeps_exiting_is_repaired_by_the_command_that_installed_it() -> None:
-    failure = failure_of(why_exiting("h1", "marathon", []), str)
+    failure = to_host_failure(make_crash_loop_error("h1", "marathon", []), str)
     assert "`mesosctl bootstrap` again" in failure.fix
-    assert "`mesosctl upgrade` again" in advised_for("upgrade", failure).fix
+    assert "`mesosctl upgrade` again" in adapt_fix_to_command("upgrade", failure).fix
 
 
 def test_other_failures_keep_their_fix() -> None:
-    failure = failure_of(lost("h1"), str)
-    assert advised_for("upgrade", failure) == failure
+    failure = to_host_failure(make_connection_lost_error("h1"), str)
+    assert adapt_fix_to_command("upgrade", failure) == failure

@@ -10,7 +10,7 @@ import pytest
 
 from mesosctl.engine.run import ApplyingRun, Options
 from mesosctl.engine.stage import StageRun
-from mesosctl.facts import PackageFacts, assumed
+from mesosctl.facts import PackageFacts, make_typical_facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Packages
@@ -38,7 +38,7 @@ def install(
     run = ApplyingRun(cluster, Mock(connect=connect), action="bootstrap", options=Options(parallel=parallel))
     for host in HOSTS:
         run.connection(host)
-        run.facts[host.name] = replace(assumed("redhat"), packages=foreseen)
+        run.facts[host.name] = replace(make_typical_facts("redhat"), packages=foreseen)
     logins.clear()
     StageRun(run=run, name="packages", resources=dict.fromkeys(run.facts, (PYTHON,)), mode=APPLY, is_last=False).apply()
     return run, logins

@@ -9,7 +9,7 @@ from typing import Any, cast
 
 import pytest
 
-from mesosctl.engine.rolling import batches
+from mesosctl.engine.rolling import split_into_batches
 from mesosctl.engine.run import ApplyingRun, AppWatch
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
@@ -86,7 +86,7 @@ class Played:
 )
 def test_a_tenth_of_the_hosts_at_a_time(others: int, sizes: list[int]) -> None:
     names = [f"a{n}" for n in range(others)]
-    found = batches(names)
+    found = split_into_batches(names)
     assert [len(batch) for batch in found] == sizes
     assert [name for batch in found for name in batch] == names
 

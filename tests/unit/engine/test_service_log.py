@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl import resources
-from mesosctl.engine.failure_causes import classify_failure, why_exiting
+from mesosctl.engine.failure_causes import classify_failure, make_crash_loop_error
 from mesosctl.model.report import Result, Status
 
 FOLDER = Path(__file__).parents[1] / "cases" / "service_logs"
@@ -43,7 +43,7 @@ def run(case: str, folder: Path, command: str) -> str:
 
 @pytest.mark.parametrize("case", CASES)
 def test_status_says_why_a_service_keeps_exiting(case: str, tmp_path: Path) -> None:
-    error = why_exiting("h1", "program", run(case, tmp_path, "faults program").splitlines())
+    error = make_crash_loop_error("h1", "program", run(case, tmp_path, "faults program").splitlines())
     assert error.what == f"service program: the service keeps exiting: {parts(case)['reason']}"
 
 

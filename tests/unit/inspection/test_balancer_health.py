@@ -23,7 +23,7 @@ CLUSTER = Cluster(name="c", hosts=HOSTS, path=Path("inventory.yaml"), state_dir=
 def printed(key, **fields):
     values = PrintedValues("N")
     report = {"apps": 1, "tasks": 1, "vips": 0, "trouble": "", "problems": [], **fields}
-    values.line(f"N {key} {json.dumps(report)}")
+    values.add_line(f"N {key} {json.dumps(report)}")
     return values
 
 
@@ -33,11 +33,13 @@ def statuses(role, *standings):
 
 
 def test_a_service_port_in_use_is_a_fault_of_its_host():
-    busy = ingress.read(printed("ingress", busy_ports=[{"app": "/web", "port": 10001, "program": "nginx (pid 7)"}]))
-    health = ingress.judge(CLUSTER, statuses(Role.INGRESS, ingress.read(printed("ingress")), busy))
+    busy = ingress.parse_status(
+        printed("ingress", busy_ports=[{"app": "/web", "port": 10001, "program": "nginx (pid 7)"}])
+    )
+    health = ingress.judge_ingress(CLUSTER, statuses(Role.INGRESS, ingress.parse_status(printed("ingress")), busy))
     assert not health.healthy
     assert health.trouble == "h2: nginx (pid 7) listens at port 10001, and gets the clients of /web"
-    assert [failure.id for failure in ingress.failures(busy)] == ["service-port-in-use"]
+    assert [failure.id for failure in ingress.find_host_problems(busy)] == ["service-port-in-use"]
 
 
 def test_a_host_s_own_trouble_is_not_taken_for_the_lack_of_marathon_whatever_it_says():

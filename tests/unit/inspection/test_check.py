@@ -16,11 +16,11 @@ import pytest
 
 from mesosctl import engine
 from mesosctl.engine import deep_facts
-from mesosctl.engine.deep_facts import data_folders, program
+from mesosctl.engine.deep_facts import build_program, list_data_folders
 from mesosctl.engine.gather import FactsReader
-from mesosctl.facts import Facts, ListeningPort, Mount, assumed
+from mesosctl.facts import Facts, ListeningPort, Mount, make_typical_facts
 from mesosctl.facts.docker import DockerFacts
-from mesosctl.facts.extras import Extra, without
+from mesosctl.facts.extras import Extra, mark_not_gathered
 from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.facts.network import Interface, IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
@@ -28,9 +28,9 @@ from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialRes
 from mesosctl.facts.root_login import RootLogin
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inspection import doctor
-from mesosctl.inspection.check import CHECKS, check_of, repair
-from mesosctl.inspection.check.all_checks import faults, findings
-from mesosctl.inspection.check.host import java_release
+from mesosctl.inspection.check import CHECKS, get_check_id, repair
+from mesosctl.inspection.check.all_checks import run_all_checks, run_fault_checks
+from mesosctl.inspection.check.host import parse_java_release
 from mesosctl.model import (
     Authentication,
     Cluster,
@@ -65,7 +65,7 @@ HOSTS = (
 )
 NAMES = {host.name: (host.address,) for host in HOSTS}
 GOOD = replace(
-    assumed("debian"),
+    make_typical_facts("debian"),
     memory_mb=8192,
     disk_free_mb={"/": 50000},
     java="17.0.9",
@@ -98,14 +98,14 @@ def look(host: str, made: Cluster | None = None, **changes: Any) -> dict[str, li
     """The findings on a host whose facts differ from good ones, by check."""
     everyone = {item.name: GOOD for item in HOSTS} | {host: replace(GOOD, **changes)}
     found: dict[str, list[Problem]] = {}
-    for finding in findings(made or cluster(), everyone, {}):
+    for finding in run_all_checks(made or cluster(), everyone, {}):
         if finding.where == host:
-            found.setdefault(check_of(finding), []).append(finding)
+            found.setdefault(get_check_id(finding), []).append(finding)
     return found
 
 
 def test_good_hosts_have_nothing_but_ok_in_the_order_of_the_checks() -> None:
-    found = [finding for finding in findings(cluster(), {host.name: GOOD for host in HOSTS}, {}) if finding.where]
+    found = [finding for finding in run_all_checks(cluster(), {host.name: GOOD for host in HOSTS}, {}) if finding.where]
     assert {finding.severity for finding in found} == {Severity.OK}
     of_hosts = [check for check in CHECKS if check not in (*OF_THE_CLUSTER, "proxy", "proxy-override")]
     assert [finding.id for finding in found if finding.where == "m1"] == of_hosts
@@ -113,17 +113,17 @@ def test_good_hosts_have_nothing_but_ok_in_the_order_of_the_checks() -> None:
 
 def test_doctor_gets_all_its_findings_without_the_prerequisites() -> None:
     whole = {host.name: GOOD for host in HOSTS}
-    fewer = {name: without(GOOD, Extra.PREREQUISITES) for name in whole}
+    fewer = {name: mark_not_gathered(GOOD, Extra.PREREQUISITES) for name in whole}
     of_doctor = doctor.CHECKS.keys() - {"ssh", "sudo"}  # these fail only where there are no facts
-    assert set(faults(cluster(), fewer, {})) == {
-        finding for finding in findings(cluster(), whole, {}) if finding.id in of_doctor
+    assert set(run_fault_checks(cluster(), fewer, {})) == {
+        finding for finding in run_all_checks(cluster(), whole, {}) if finding.id in of_doctor
     }
 
 
 @pytest.mark.parametrize(("hosts_ahead", "said"), [(-7200.0, "2 h ahead of"), (600.0, "10 min behind"), (30.0, None)])
 def test_the_control_machines_clock_is_compared_with_the_hosts(hosts_ahead: float, said: str | None) -> None:
     everyone = {host.name: replace(GOOD, clock=hosts_ahead) for host in HOSTS}
-    results = [result for result in findings(cluster(), everyone, {}) if result.id == "clock-skew"]
+    results = [result for result in run_all_checks(cluster(), everyone, {}) if result.id == "clock-skew"]
     wrong = [(result.severity, result.text.partition(" the hosts")[0]) for result in results if not result.hosts]
     assert wrong == ([(Severity.WARNING, f"this machine's clock is {said}")] if said else [])
     assert {result.severity for result in results if result.hosts} == {Severity.OK}
@@ -167,7 +167,7 @@ class TestAuthentication:
     SECRET = Secret("env:S", "s")
 
     def finding(self, **changes: Any) -> Problem:
-        found = findings(cluster(**changes), {host.name: GOOD for host in HOSTS}, {})
+        found = run_all_checks(cluster(**changes), {host.name: GOOD for host in HOSTS}, {})
         return next(finding for finding in found if finding.id == "authentication")
 
     def test_an_open_cluster(self) -> None:
@@ -353,9 +353,9 @@ class TestSafety:
     """The safety checks of bootstrap, whichever there are."""
 
     def findings(self, monkeypatch: pytest.MonkeyPatch, *refusals: Problem, **changes: Any) -> list[Problem]:
-        monkeypatch.setattr(safety_checks, "refusals", lambda *_, **__: list(refusals))
+        monkeypatch.setattr(safety_checks, "find_refusals", lambda *_, **__: list(refusals))
         everyone = {host.name: replace(GOOD, **changes) for host in HOSTS}
-        return [finding for finding in findings(cluster(), everyone, {}) if check_of(finding) == "safety"]
+        return [finding for finding in run_all_checks(cluster(), everyone, {}) if get_check_id(finding) == "safety"]
 
     def test_each_host_that_is_named_has_a_finding(self, monkeypatch: pytest.MonkeyPatch) -> None:
         found = self.findings(monkeypatch, Problem("some-rule", ("m2", "a1"), "its data would go", "keep it"))
@@ -374,12 +374,12 @@ class TestSafety:
     def test_a_limited_check_knows_of_the_other_members(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(
             safety_checks,
-            "refusals",
+            "find_refusals",
             lambda cluster, facts, servers, in_steps: [
                 Problem("seen", (), " ".join(sorted({**servers, **facts})), "x")
             ],
         )
-        found = findings(cluster(), {"m2": GOOD}, {}, {"m1": GOOD})
+        found = run_all_checks(cluster(), {"m2": GOOD}, {}, {"m1": GOOD})
         assert {finding.where for finding in found} == {"m2", ""}
         assert found[-1].text == "m1 m2"
 
@@ -401,7 +401,7 @@ def test_a_loopback_listener_is_not_mistaken_for_a_firewall() -> None:
     everyone = {host.name: GOOD for host in HOSTS}
     everyone["a1"] = replace(GOOD, listeners=(ListeningPort(5051, "127.0.0.1", "mesos-agent", 5),))
     everyone["m1"] = replace(GOOD, port_probes={("10.0.0.3", 5051): "refused"})
-    found = [item for item in findings(cluster(), everyone, {}) if (item.id, item.where) == ("node-ports", "m1")]
+    found = [item for item in run_all_checks(cluster(), everyone, {}) if (item.id, item.where) == ("node-ports", "m1")]
     assert [item.severity for item in found] == [Severity.OK]
 
 
@@ -431,7 +431,7 @@ def test_an_agent_without_the_docker_containerizer_needs_none() -> None:
 )
 def test_a_host_that_cannot_be_asked(cause: str, checks: list[str]) -> None:
     failure = HostFailure(cause=cause, message="what was seen", fix="what to do")
-    found = [item for item in findings(cluster(), {"m2": GOOD}, {"m1": failure}) if item.where == "m1"]
+    found = [item for item in run_all_checks(cluster(), {"m2": GOOD}, {"m1": failure}) if item.where == "m1"]
     assert [item.id for item in found] == checks
     assert found[-1].severity is Severity.ERROR
     assert found[-1].text == f"{cause}: what was seen"
@@ -440,20 +440,20 @@ def test_a_host_that_cannot_be_asked(cause: str, checks: list[str]) -> None:
 
 def test_a_host_that_is_down_is_not_blamed_on_a_firewall() -> None:
     facts = replace(GOOD, port_probes={("10.0.0.2", 2888): "silent"})
-    found = findings(cluster(), {"m1": facts}, {"m2": HostFailure(cause="timeout", message="")})
+    found = run_all_checks(cluster(), {"m1": facts}, {"m2": HostFailure(cause="timeout", message="")})
     assert [item.severity for item in found if item.id == "node-ports"] == [Severity.OK]
 
 
 def test_java_releases() -> None:
-    assert [java_release(text) for text in ("1.8.0_392", "17.0.21.1", "11", "odd")] == [8, 17, 11, 0]
+    assert [parse_java_release(text) for text in ("1.8.0_392", "17.0.21.1", "11", "odd")] == [8, 17, 11, 0]
 
 
 def test_callers_of_the_ports() -> None:
     made = cluster()
-    assert {(other.name, port.number) for other, port in ports.calls(made, HOSTS[2])} == {
+    assert {(other.name, port.number) for other, port in ports.list_outgoing_connections(made, HOSTS[2])} == {
         (name, number) for name in ("m1", "m2") for number in (2181, 5050)
     }
-    assert {port.number for other, port in ports.calls(made, HOSTS[0]) if other.name == "m2"} == {
+    assert {port.number for other, port in ports.list_outgoing_connections(made, HOSTS[0]) if other.name == "m2"} == {
         22, 2181, 2888, 3888, 5050, 8080,
     }  # fmt: skip
 
@@ -462,7 +462,7 @@ class TestRepair:
     def resources(self, host: str, made: Cluster | None = None, **changes: Any) -> list[object]:
         made = made or cluster()
         facts = {host: replace(GOOD, **changes)}
-        step = repair.step(made, facts, findings(made, facts, {}))
+        step = repair.plan_repairs(made, facts, run_all_checks(made, facts, {}))
         return list(step.resources(made, made.host(host), facts[host])) if step else []
 
     def test_nothing_to_do(self) -> None:
@@ -503,8 +503,8 @@ class TestProbes:
     def read(self, *lines: str) -> Facts:
         reader = FactsReader("N")
         for line in ("noise of the login", "N os debian|12|bookworm|", *(f"N {line}" for line in lines)):
-            reader.line(line)
-        return reader.facts()
+            reader.add_line(line)
+        return reader.build_facts()
 
     def test_lines_become_facts(self) -> None:
         facts = self.read(
@@ -528,8 +528,8 @@ class TestProbes:
         def manager(system: str, *managers: str) -> str:
             reader = FactsReader("N")
             for line in (f"os {system}", *(f"manager {name}" for name in managers)):
-                reader.line(f"N {line}")
-            return reader.facts().package_manager
+                reader.add_line(f"N {line}")
+            return reader.build_facts().package_manager
 
         assert manager("fedora|41||", "apt", "dnf", "yum") == "dnf"
         assert manager("debian|12|bookworm|", "apt", "dnf", "yum") == "apt"
@@ -542,14 +542,14 @@ class TestProbes:
 
     def test_package_sources_are_tried_with_the_declared_proxy(self) -> None:
         proxy = Proxy(http=ProxyUrl("http", "proxy", 8080), username="joe", password=Secret("env:P", "p w"))
-        text = program(cluster(proxy=proxy), HOSTS[0])
+        text = build_program(cluster(proxy=proxy), HOSTS[0])
         assert 'Acquire::http::Proxy "http://joe:p%20w@proxy:8080/";' in text
-        assert "Acquire::http::Proxy" not in program(cluster(), HOSTS[0])
+        assert "Acquire::http::Proxy" not in build_program(cluster(), HOSTS[0])
 
     def test_dockers_repository_is_tried_where_the_engine_will_come_from_it(self) -> None:
         def repositories(source: str, host: Host) -> tuple[bool, bool]:
             """Whether it is tried on every host, and whether on those without apt."""
-            head = program(cluster(docker=DockerSettings(source=source)), host)
+            head = build_program(cluster(docker=DockerSettings(source=source)), host)
             address = "https://download.docker.com/"
             return f"repositories={address}\n" in head, f"without_apt={address}\n" in head
 
@@ -591,8 +591,8 @@ class TestProbes:
             ),
         )
         server = ["/var/lib/mesosctl", "/z/data", "/z/log", "/z/messages", "/m/master", "/m/log"]
-        assert data_folders(made, HOSTS[0]) == server
-        assert data_folders(made, HOSTS[2]) == ["/var/lib/mesosctl", "/m/agent", "/m/log"]
+        assert list_data_folders(made, HOSTS[0]) == server
+        assert list_data_folders(made, HOSTS[2]) == ["/var/lib/mesosctl", "/m/agent", "/m/log"]
 
     def test_package_sources_of_dnf(self, tmp_path: Path) -> None:
         """With the authority that the servers of RHEL itself are known to."""
@@ -616,7 +616,7 @@ class TestProbes:
 
 def test_the_program_reads_every_variable_of_its_head() -> None:
     made = cluster()
-    text = deep_facts.program(made, made.host("m2"))
+    text = deep_facts.build_program(made, made.host("m2"))
     names = set(re.findall(r"^([a-z_]+)=", text, re.MULTILINE))
     assert {"names", "knocks", "repositories"} <= names
     assert not [name for name in names if not re.search(rf"\$\{{?{name}\b", text)]
@@ -634,7 +634,7 @@ def test_apache_mesos_needs_cgroup_v1(agent: dict[str, Any], severity: Severity)
     its = cluster(distribution="preinstalled", mesos=replace(mesos, agent=replace(mesos.agent, **agent)))
     everyone = {host.name: GOOD for host in HOSTS}
     assert [
-        found.severity for found in findings(its, everyone, {}) if (found.id, found.where) == ("cgroups", "a1")
+        found.severity for found in run_all_checks(its, everyone, {}) if (found.id, found.where) == ("cgroups", "a1")
     ] == [severity]
 
 

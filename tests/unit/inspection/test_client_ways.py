@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed, network
+from mesosctl.facts import make_typical_facts, network
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.probe_clients import read_names, read_urls
@@ -21,7 +21,7 @@ CLUSTER = read_bytes(INVENTORY, Path("inventory.yaml")).cluster
 
 def printed(key, value):
     values = PrintedValues("N")
-    values.line(f"N {key} {value}")
+    values.add_line(f"N {key} {value}")
     return values
 
 
@@ -51,7 +51,7 @@ def test_only_the_agents_whose_clients_fail_are_named():
         *read_names("a1", "command passed\ncontainer no-vip"),
         *read_names("a2", "command passed-without-vip\ncontainer no-container"),
     )
-    (cause,) = ClientWays(names=probes).causes(troubled_apps=())
+    (cause,) = ClientWays(names=probes).find_causes(troubled_apps=())
     assert (cause.id, cause.hosts, cause.text) == (
         "names-unusable",
         ("a1",),
@@ -62,7 +62,7 @@ def test_only_the_agents_whose_clients_fail_are_named():
 @pytest.mark.parametrize(("container", "advice"), [("passed", "nsswitch.conf"), ("no-name", "restart mesos-names")])
 def test_the_host_s_own_lookups_are_suspected_if_only_command_tasks_lack_names(container, advice):
     probes = tuple(read_names("a1", f"command no-name\ncontainer {container}"))
-    (cause,) = ClientWays(names=probes).causes(troubled_apps=())
+    (cause,) = ClientWays(names=probes).find_causes(troubled_apps=())
     assert advice in cause.fix
 
 
@@ -80,6 +80,6 @@ def test_status_has_every_finding_with_its_code_and_that_of_an_earlier_release()
 )
 def test_a_program_on_port_53_is_refused_only_if_it_has_the_resolvers_address(address, is_refused):
     facts = network.read(printed("name_server", f'{address}:53 users:(("dnsmasq",pid=7,fd=4))'))
-    refusals = service.refusals(CLUSTER, CLUSTER.hosts[0], replace(assumed("debian"), network=facts))
+    refusals = service.refusals(CLUSTER, CLUSTER.hosts[0], replace(make_typical_facts("debian"), network=facts))
     conflicts = [refusal.text for refusal in refusals if refusal.id == "port-foreign"]
     assert ["dnsmasq (process 7)" in what for what in conflicts] == ([True] if is_refused else [])

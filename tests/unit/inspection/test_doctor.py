@@ -10,13 +10,13 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519
 from cryptography.x509.oid import NameOID
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inspection import disks
-from mesosctl.inspection.doctor import diagnose, effects
-from mesosctl.inspection.status import ClusterStatus, read
+from mesosctl.inspection.doctor import describe_effects, diagnose
+from mesosctl.inspection.status import ClusterStatus, parse_host_status
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem
@@ -24,7 +24,7 @@ from mesosctl.tasks.mesos import master
 from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.status import HostStatus, ServiceState
-from mesosctl.tasks.zookeeper.component import ZooKeeperMember, judge
+from mesosctl.tasks.zookeeper.component import ZooKeeperMember, judge_ensemble
 
 NAMES = ("z1", "z2", "z3")
 HOSTS = tuple(Host(name=name, address=f"10.0.0.{name[1]}", roles=frozenset({Role.ZOOKEEPER})) for name in NAMES)
@@ -41,7 +41,7 @@ def host(name, mode, problems=()):
 
 
 def causes(*hosts, cluster=CLUSTER, facts=None, findings=()):
-    status = ClusterStatus(hosts=hosts, healths={"ensemble": judge(cluster, hosts)})
+    status = ClusterStatus(hosts=hosts, healths={"ensemble": judge_ensemble(cluster, hosts)})
     return [(cause.id, cause.hosts) for cause in diagnose(cluster, facts or {}, findings, status, NOW)]
 
 
@@ -61,12 +61,12 @@ def test_nothing_is_wrong():
 )
 def test_a_disk_is_a_warning_long_before_it_is_full(figures, warning, is_green):
     answer = PrintedValues("N")
-    answer.line(f"N space {figures} /srv/my data")
-    z1 = replace(host("z1", "leader"), disks=disks.read(answer))
+    answer.add_line(f"N space {figures} /srv/my data")
+    z1 = replace(host("z1", "leader"), disks=disks.parse_answer(answer))
 
-    assert "".join(problem.text for problem in disks.warnings(CLUSTER, [z1])) == warning
+    assert "".join(problem.text for problem in disks.find_warnings(CLUSTER, [z1])) == warning
     assert ClusterStatus(hosts=(z1,)).green is is_green
-    assert [problem.id for problem in disks.full(z1.disks)] == ([] if is_green else ["no-space"])
+    assert [problem.id for problem in disks.find_full_disks(z1.disks)] == ([] if is_green else ["no-space"])
 
 
 def test_a_full_disk_explains_the_service_and_the_quorum():
@@ -77,7 +77,7 @@ def test_a_full_disk_explains_the_service_and_the_quorum():
 
 def test_lost_data_explain_why_zookeeper_does_not_run():
     empty = {"/var/lib/zookeeper": DataDirectory(path="/var/lib/zookeeper")}
-    lost = replace(assumed("debian"), zookeeper=ZooKeeperFacts(started=True, directories=empty))
+    lost = replace(make_typical_facts("debian"), zookeeper=ZooKeeperFacts(started=True, directories=empty))
     problems = (Problem("keeps-ending", (), "myid file is missing"),)
     found = causes(*(host(name, "", problems=problems) for name in NAMES), facts=dict.fromkeys(NAMES, lost))
     assert found == [("zookeeper-data", NAMES)]
@@ -107,7 +107,7 @@ def test_servers_configured_for_another_ensemble_or_path():
     masters = replace(CLUSTER, hosts=tuple(replace(each, roles=each.roles | {Role.MASTER}) for each in HOSTS))
     settings = {"server.1": "10.0.0.1:2888:3888", "server.2": "10.0.0.9:2888:3888"}
     its = replace(
-        assumed("debian"),
+        make_typical_facts("debian"),
         zookeeper=ZooKeeperFacts(config="read", settings=settings),
         mesos=MesosFacts(master=Configured(zk_path="/old")),
     )
@@ -142,7 +142,7 @@ def with_role(role):
 
 
 def configured(**programs):
-    return replace(assumed("debian"), mesos=MesosFacts(**programs))
+    return replace(make_typical_facts("debian"), mesos=MesosFacts(**programs))
 
 
 def test_an_agent_or_marathon_that_looks_for_the_masters_elsewhere():
@@ -173,16 +173,16 @@ def test_an_unregistered_agent_is_not_blamed_on_the_masters():
 def test_a_taken_port_explains_the_service():
     taken = Problem("ports", ("z1",), "2181 is in use")
     answer = PrintedValues("N")
-    answer.line("N exits zookeeper")
-    answer.line("N complaint zookeeper BindException: Address already in use")
-    problems = read(answer, HOSTS[0]).problems
+    answer.add_line("N exits zookeeper")
+    answer.add_line("N complaint zookeeper BindException: Address already in use")
+    problems = parse_host_status(answer, HOSTS[0]).problems
     assert causes(host("z1", "", problems=problems)) == [("keeps-ending", ("z1",))]
     assert causes(host("z1", "", problems=problems), findings=[taken]) == [("ports", ("z1",))]
 
 
 def test_a_lost_quorum_is_named_after_its_causes():
     hosts = tuple(host(name, "") for name in NAMES)
-    [line] = effects(ClusterStatus(hosts=hosts, healths={"ensemble": judge(CLUSTER, hosts)}))
+    [line] = describe_effects(ClusterStatus(hosts=hosts, healths={"ensemble": judge_ensemble(CLUSTER, hosts)}))
     assert "lost its quorum" in line
 
 

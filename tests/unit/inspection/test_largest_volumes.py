@@ -30,7 +30,7 @@ def volume(app, megabytes_used, path):
 def ask_this_machine(run, stage, body, hosts):
     answer = PrintedValues("N")
     for line in subprocess.check_output(["sh", "-c", f"n=N\n{TELL}{body(AGENT)}"], text=True).splitlines():
-        answer.line(line)
+        answer.add_line(line)
     return {"a1": answer}
 
 
@@ -54,13 +54,15 @@ def with_free(free_bytes):
 @pytest.mark.parametrize("free_bytes", [15 * GB, 0], ids=["filling", "full"])
 def test_the_three_largest_volumes_are_listed_with_their_own_disk(agent, free_bytes):
     hosts = with_free(free_bytes)
-    full = [replace(problem, hosts=("a1",)) for problem in disks.full(hosts[0].disks)]
-    problems = largest_volumes.add_to([*full, *disks.warnings(CLUSTER, hosts)], largest_volumes.find(RUN, hosts))
+    full = [replace(problem, hosts=("a1",)) for problem in disks.find_full_disks(hosts[0].disks)]
+    problems = largest_volumes.add_to(
+        [*full, *disks.find_warnings(CLUSTER, hosts)], largest_volumes.describe_troubled_disks(RUN, hosts)
+    )
 
     volumes = "data of /db, 412 MB (200 MB are reserved); data of /b, 30 MB; data of /c, 20 MB"
     assert [problem.text.splitlines()[1:] for problem in problems] == [[f"its largest volumes on a1: {volumes}"], []]
 
 
 def test_an_agent_with_enough_room_measures_nothing(agent):
-    assert largest_volumes.find(RUN, with_free(50 * GB)) == {}
+    assert largest_volumes.describe_troubled_disks(RUN, with_free(50 * GB)) == {}
     agent.holdings.assert_not_called()

@@ -29,5 +29,5 @@ def test_only_tasks_that_a_restart_would_give_another_proxy_are_named(monkeypatc
     task = TaskProxy(app="/web", id="web.1", in_docker=False, environments=[of_task])
     agents = {"h1": AgentProxy(variables=of_agent, containers={}, tasks=[task])}
 
-    named = proxy_processes.tasks_with_old_proxy(Mock(), agents)
+    named = proxy_processes.find_tasks_with_old_proxy(Mock(), agents)
     assert named == ([OutdatedTask(app="/web", task="web.1", host="h1")] if is_named else [])

@@ -14,7 +14,7 @@ import pytest
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_settings
-from mesosctl.inspection.proxy.proxy_routes import Way, addresses, declared_way, read, way_of
+from mesosctl.inspection.proxy.proxy_routes import Way, find_declared_way, infer_way, list_default_addresses, read
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.tasks.proxy import go_proxy
 
@@ -40,7 +40,7 @@ def cluster(**changes: Any) -> Cluster:
 def answer(*lines: str) -> PrintedValues:
     made = PrintedValues("N")
     for line in lines:
-        made.line(f"N {line}")
+        made.add_line(f"N {line}")
     return made
 
 
@@ -78,7 +78,7 @@ TARGET = "http://m1:8080/"
     ],
 )
 def test_what_a_tool_says(line: str, way: Way, via: str) -> None:
-    assert way_of(TARGET, [line]) == (way, via)
+    assert infer_way(TARGET, [line]) == (way, via)
 
 
 @pytest.mark.parametrize(
@@ -95,7 +95,7 @@ def test_what_a_tool_says(line: str, way: Way, via: str) -> None:
     ],
 )
 def test_ports_and_schemes(address: str, line: str, way: Way) -> None:
-    assert way_of(address, [line])[0] is way
+    assert infer_way(address, [line])[0] is way
 
 
 @pytest.mark.parametrize(
@@ -135,7 +135,7 @@ def test_go_takes_the_proxy_of_the_scheme() -> None:
 
 
 def test_default_addresses() -> None:
-    assert addresses(cluster()) == [
+    assert list_default_addresses(cluster()) == [
         "http://example.com/",
         "https://example.com/",
         "http://localhost/",
@@ -166,7 +166,7 @@ def test_default_addresses() -> None:
 )
 def test_the_declared_way(changes: dict[str, Any], host: str, tool: str, address: str, way: Way | None) -> None:
     made = cluster(**changes)
-    assert declared_way(made, made.host(host), tool, address) is way
+    assert find_declared_way(made, made.host(host), tool, address) is way
 
 
 class TestRead:

@@ -12,14 +12,14 @@ from typing import BinaryIO
 import pytest
 
 from mesosctl.engine.command import run_command
-from mesosctl.engine.scripts import script
+from mesosctl.engine.scripts import render_script
 from mesosctl.errors import UsageError
-from mesosctl.inspection.logs import LogLine, LogReader, Since, parse_since, service_named
+from mesosctl.inspection.logs import LogLine, LogReader, Since, find_component, parse_since
 from mesosctl.model import Host
 from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.shell import ends_itself
 from mesosctl.verify.backend import Backend, SuiteHost
-from mesosctl.verify.host_names import look_up
+from mesosctl.verify.host_names import resolve_node_names
 
 
 @dataclass
@@ -130,7 +130,7 @@ def test_the_age_of_log_lines_is_measured_on_the_hosts_clock(tmp_path: Path) -> 
     date() { if [ "$1" = +%s ]; then command date -d '2001-02-03 12:00' +%s; else command date "$@"; fi; }
     """
     variables = {"unit": "a", "file": str(log), "count": "9", "since": "", "age": "300", "follow": "0"}
-    printed = subprocess.check_output(["sh", "-c", host + script("inspection/logs.sh", variables)], text=True)
+    printed = subprocess.check_output(["sh", "-c", host + render_script("inspection/logs.sh", variables)], text=True)
     assert printed == "n file 2001-02-03 11:58:00,000 newer\n"
 
 
@@ -150,14 +150,14 @@ def test_names_are_looked_up_many_to_a_round_trip() -> None:
             return super().run(getent + program, on_line, timeout=timeout)
 
     nodes = [Host(name=f"h{number}", address=f"127.0.0.{number}", roles=frozenset()) for number in range(100)]
-    addresses = list(look_up(SuiteHost(Backend("h1", Resolver())), nodes))
+    addresses = list(resolve_node_names(SuiteHost(Backend("h1", Resolver())), nodes))
     assert addresses == [(node, set() if node.name == "h60" else {node.address, "::1"}) for node in nodes]
     assert len(programs) == 3
 
 
 def test_an_unknown_service_names_the_known_ones() -> None:
     with pytest.raises(UsageError, match="zookeeper"):
-        service_named("zoo")
+        find_component("zoo")
 
 
 class TestLogReader:
@@ -165,7 +165,7 @@ class TestLogReader:
         found: list[LogLine] = []
         reader = LogReader("h1", "N", lambda text: text.replace("hush", "***"), found.append)
         for line in lines:
-            reader.line(line)
+            reader.add_line(line)
         return found
 
     def test_file_lines_in_the_zone_of_the_host(self) -> None:

@@ -34,9 +34,11 @@ from mesosctl.facts import root_login
     ],
 )
 def test_the_obstacle_is_named(printed: str, obstacle: str) -> None:
-    settings = root_login.read([*printed.splitlines(), "groups root wheel"])
-    assert settings.obstacle("10.0.0.1", has_forced_command=False) == obstacle
+    settings = root_login.parse_sshd_settings([*printed.splitlines(), "groups root wheel"])
+    assert settings.find_obstacle("10.0.0.1", has_forced_command=False) == obstacle
 
 
 def test_a_restricted_key_passes_where_only_forced_commands_do() -> None:
-    assert not root_login.read(["permitrootlogin forced-commands-only"]).obstacle("10.0.0.1", has_forced_command=True)
+    assert not root_login.parse_sshd_settings(["permitrootlogin forced-commands-only"]).find_obstacle(
+        "10.0.0.1", has_forced_command=True
+    )

@@ -27,7 +27,7 @@ from mesosctl.tasks.mesos.master import COMPONENT as MASTER
 def test_an_item_becomes_a_problem_of_the_leader(component: Component, name: str, kind: str, id: str, fix: str) -> None:
     body = json.dumps({"set_aside": [{"kind": kind, "id": id, "reason": "why"}]}).encode()
     answer = PrintedValues("N")
-    answer.line(f"N {name} {base64.b64encode(gzip.compress(body)).decode()}")
+    answer.add_line(f"N {name} {base64.b64encode(gzip.compress(body)).decode()}")
     state = component.probe.read(answer)
     (problem,) = component.probe.problems(state)
     assert (problem.id, problem.text) == ("set-aside", f"the {kind} {id} is set aside: why")

@@ -9,9 +9,9 @@ import pytest
 
 from mesosctl.cli.diagnose import doctor
 from mesosctl.engine import gather
-from mesosctl.facts import ListeningPort, assumed
+from mesosctl.facts import ListeningPort, make_typical_facts
 from mesosctl.inspection import second_look, status
-from mesosctl.inspection.check.all_checks import faults
+from mesosctl.inspection.check.all_checks import run_fault_checks
 from mesosctl.inspection.doctor_run import Examination
 from mesosctl.inspection.overload import find_overloaded
 from mesosctl.inspection.status import ClusterStatus
@@ -23,11 +23,13 @@ from mesosctl.tasks.status import HostStatus, ServiceState
 MASTER = Host(name="m1", address="192.0.2.1", roles=frozenset({Role.ZOOKEEPER, Role.MASTER}), zookeeper_id=1)
 AGENTS = [Host(name=f"a{number}", address=f"192.0.2.1{number}", roles=frozenset({Role.AGENT})) for number in (1, 2)]
 CLUSTER = Cluster(name="c", hosts=(MASTER, *AGENTS), path=Path("inventory.yaml"), state_dir=Path("state"))
-QUICK = replace(assumed("debian"), clock_uncertainty=0.1, listeners=(ListeningPort(5050, "0.0.0.0", "python", 7),))
+QUICK = replace(
+    make_typical_facts("debian"), clock_uncertainty=0.1, listeners=(ListeningPort(5050, "0.0.0.0", "python", 7),)
+)
 
 
 def errors(facts, id):
-    results = faults(CLUSTER, facts, {})
+    results = run_fault_checks(CLUSTER, facts, {})
     return [result.where for result in results if result.id == id and result.severity is not Severity.OK]
 
 
@@ -67,8 +69,8 @@ def test_the_time_until_the_answer_is_the_uncertainty_of_a_clock(monkeypatch):
     monkeypatch.setattr(gather, "time", SimpleNamespace(time=iter([100.0, 104.0]).__next__))
     reader = gather.FactsReader("N")
     for line in ("N clock 101.0", "N load 30.5 2"):
-        reader.line(line)
-    facts = reader.facts()
+        reader.add_line(line)
+    facts = reader.build_facts()
     assert (facts.clock, facts.clock_uncertainty, facts.load_per_cpu) == (-3.0, 4.0, 15.25)
 
 
@@ -118,7 +120,7 @@ def test_a_firewall_is_blamed_only_after_a_second_look(look_again, first, load, 
 
 def test_doctor_reports_a_load_and_stays_healthy():
     result = Examination(ClusterStatus(hosts=()), (), (), overloaded=find_overloaded(with_a1(load_per_cpu=44.04)))
-    lines = list(map(click.unstyle, doctor._summary(CLUSTER, result)))
+    lines = list(map(click.unstyle, doctor._summarize(CLUSTER, result)))
     assert lines == ["Overloaded: a1, with a load of up to 44 per processor", "doctor c: healthy"]
 
 
@@ -132,7 +134,7 @@ def masters(service_state, leaders, agents):
 def test_the_status_after_a_start_waits_out_an_election_only_while_a_master_runs(monkeypatch):
     monkeypatch.setattr(status, "wait_until", lambda attempt, **_: next(filter(None, iter(attempt, False))))
     electing, elected, complete = masters("active", (), 0), masters("active", ("m1",), 1), masters("active", ("m1",), 2)
-    assert status.once_settled(iter([electing, elected, complete]).__next__) is complete
+    assert status.wait_until_settled(iter([electing, elected, complete]).__next__) is complete
 
     stopped = masters("inactive", (), 0)
-    assert status.once_settled(iter([electing, stopped, complete]).__next__) is stopped
+    assert status.wait_until_settled(iter([electing, stopped, complete]).__next__) is stopped

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from mesosctl.inspection.spread import on_one_host
+from mesosctl.inspection.spread import check_single_host_apps
 from mesosctl.problems import Severity
 from tests.unit.operations.agents import agent, app
 
@@ -13,7 +13,9 @@ TOGETHER = ["h1", "h1"]
 
 
 def test_the_warning_names_the_app_its_host_and_another():
-    (warning,) = on_one_host([app("/web", TOGETHER), app("/spread", ["h1", "h2"]), app("/single", ["h1"])], [H1, H2])
+    (warning,) = check_single_host_apps(
+        [app("/web", TOGETHER), app("/spread", ["h1", "h2"]), app("/single", ["h1"])], [H1, H2]
+    )
 
     assert (warning.id, warning.severity) == ("one-host", Severity.WARNING)
     assert (warning.hosts, warning.apps) == (("h1",), ("/web",))
@@ -29,7 +31,7 @@ def test_the_warning_names_the_app_its_host_and_another():
     ],
 )
 def test_the_fix_suits_the_app(fields, fix):
-    (warning,) = on_one_host([app("/web", TOGETHER, **fields)], [H1, H2])
+    (warning,) = check_single_host_apps([app("/web", TOGETHER, **fields)], [H1, H2])
     assert fix in warning.fix
 
 
@@ -45,13 +47,13 @@ def test_the_fix_suits_the_app(fields, fix):
     ids=["drained", "disconnected", "full", "another region", "the same host"],
 )
 def test_an_agent_that_could_not_take_an_instance_is_no_alternative(other):
-    assert on_one_host([app("/web", TOGETHER)], [H1, other]) == []
+    assert check_single_host_apps([app("/web", TOGETHER)], [H1, other]) == []
 
 
 @pytest.mark.parametrize("constraint", [["hostname", "CLUSTER"], ["hostname", "IS", "h1"], ["rack", "LIKE", "a"]])
 def test_constraints_may_keep_an_app_on_one_host(constraint):
-    assert on_one_host([app("/web", TOGETHER, constraints=[constraint])], [H1, agent("h2", rack="b")]) == []
+    assert check_single_host_apps([app("/web", TOGETHER, constraints=[constraint])], [H1, agent("h2", rack="b")]) == []
 
 
 def test_an_app_in_a_deployment_is_left_alone():
-    assert on_one_host([replace(app("/web", TOGETHER), deployments=("d",))], [H1, H2]) == []
+    assert check_single_host_apps([replace(app("/web", TOGETHER), deployments=("d",))], [H1, H2]) == []

@@ -27,14 +27,14 @@ DATABASE = {"id": "/db", "cmd": "x", "mem": 10, "container": {"type": "MESOS", "
 
 def status_from(document):
     answer = PrintedValues("N")
-    answer.line("N marathon leader")
-    answer.line(f"N diagnoses {base64.b64encode(gzip.compress(json.dumps(document).encode())).decode()}")
-    hosts = (HostStatus(host="m1", standings={Role.MARATHON: component.read(answer)}),)
-    return ClusterStatus(hosts=hosts, healths={"marathon": component.judge(CLUSTER, hosts)})
+    answer.add_line("N marathon leader")
+    answer.add_line(f"N diagnoses {base64.b64encode(gzip.compress(json.dumps(document).encode())).decode()}")
+    hosts = (HostStatus(host="m1", standings={Role.MARATHON: component.parse_status(answer)}),)
+    return ClusterStatus(hosts=hosts, healths={"marathon": component.judge_marathons(CLUSTER, hosts)})
 
 
 def causes(status):
-    problems = [*work_causes.of_stuck_apps(CLUSTER, status), *work_causes.of_standstills(status)]
+    problems = [*work_causes.find_stuck_apps(CLUSTER, status), *work_causes.find_held_apps_and_jobs(status)]
     return [(problem.id, problem.apps) for problem in problems]
 
 
@@ -54,7 +54,7 @@ def test_a_hold_that_never_expires_is_not_green():
     status = status_from(answer_with_a_held_database(None))
     assert (status.is_working, status.green, causes(status)) == (True, False, [("held", ("/db",))])
     assert status.document()["marathon"]["held_apps"] == ["/db"]
-    assert any("a restore holds apps stopped" in line for line in status_table._verdict(CLUSTER, status))
+    assert any("a restore holds apps stopped" in line for line in status_table._format_summary(CLUSTER, status))
 
 
 def test_the_hold_of_a_running_backup_is_only_listed():
@@ -88,7 +88,7 @@ def test_a_job_that_waits_for_a_lost_host_is_named_with_a_way_out(schedule, is_b
         status = status_from((await api("GET", TROUBLED)).json)
         assert causes(status) == ([("job-blocked", ("tick",))] if is_blocked else [])
 
-        for problem in work_causes.of_standstills(status):
+        for problem in work_causes.find_held_apps_and_jobs(status):
             await api("POST", problem.fix.split()[-1])
         assert causes(status_from((await api("GET", TROUBLED)).json)) == []
 

@@ -13,9 +13,9 @@ import pytest
 
 from mesosctl import tasks
 from mesosctl.cli.output import status_table
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.status import ClusterStatus, read
+from mesosctl.inspection.status import ClusterStatus, parse_host_status
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import HostFailure
 from mesosctl.operations.parts import services
@@ -25,12 +25,12 @@ from mesosctl.support.text import versions_text
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.marathon import service as marathon_service
 from mesosctl.tasks.marathon.component import MarathonState
-from mesosctl.tasks.marathon.component import judge as judge_marathons
+from mesosctl.tasks.marathon.component import judge_marathons as judge_marathons
 from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.master import judge as judge_masters
 from mesosctl.tasks.status import HostStatus, ServiceState
-from mesosctl.tasks.zookeeper.component import EnsembleVerdict, ZooKeeperMember, judge
+from mesosctl.tasks.zookeeper.component import EnsembleVerdict, ZooKeeperMember, judge_ensemble
 
 HOSTS = tuple(
     Host(name=f"z{number}", address=f"10.0.0.{number}", roles=frozenset({Role.ZOOKEEPER}), zookeeper_id=number)
@@ -56,7 +56,7 @@ Proposal sizes last/min/max: -1/-1/-1"""
 def answer(*lines: str) -> PrintedValues:
     made = PrintedValues("N")
     for line in lines:
-        made.line(f"N {line}")
+        made.add_line(f"N {line}")
     return made
 
 
@@ -75,7 +75,7 @@ class TestRead:
     def test_a_member_that_runs(self) -> None:
         unit = "LoadState=loaded ActiveState=active SubState=running UnitFileState=enabled MainPID=646 NRestarts=2"
         lines = ("uptime 100.50", f"unit zookeeper {unit} ActiveEnterTimestampMonotonic=40000000")
-        found = read(answer(*lines, *(f"srvr {line}" for line in SRVR.splitlines())), HOSTS[0])
+        found = parse_host_status(answer(*lines, *(f"srvr {line}" for line in SRVR.splitlines())), HOSTS[0])
         assert found.services == (
             ServiceState(name="zookeeper", state="active", enabled=True, seconds=60.5, pid=646, restarts=2),
         )
@@ -92,27 +92,31 @@ class TestRead:
         ],
     )
     def test_one_that_does_not(self, unit: str, state: str) -> None:
-        found = read(answer("uptime 5", f"unit zookeeper {unit}"), HOSTS[0])
+        found = parse_host_status(answer("uptime 5", f"unit zookeeper {unit}"), HOSTS[0])
         assert found.services[0].state == state
         assert found.services[0].seconds is None
         assert found.standings[Role.ZOOKEEPER] == ZooKeeperMember(mode="")
 
     def test_one_that_is_enabled_only_until_the_next_boot_is_not_enabled(self) -> None:
         unit = "unit zookeeper LoadState=loaded ActiveState=active UnitFileState=enabled-runtime"
-        assert not read(answer("uptime 5", unit), HOSTS[0]).services[0].enabled
+        assert not parse_host_status(answer("uptime 5", unit), HOSTS[0]).services[0].enabled
 
     def test_a_server_outside_of_a_quorum_names_no_mode(self) -> None:
         text = "srvr This ZooKeeper instance is not currently serving requests"
-        assert read(answer("uptime 5", text), HOSTS[0]).standings[Role.ZOOKEEPER] == ZooKeeperMember(mode="")
+        assert parse_host_status(answer("uptime 5", text), HOSTS[0]).standings[Role.ZOOKEEPER] == ZooKeeperMember(
+            mode=""
+        )
 
     def test_a_host_without_zookeeper_has_no_member(self) -> None:
-        assert read(answer("uptime 5"), AGENT) == HostStatus(host="a1", standings={Role.AGENT: AgentState(False)})
+        assert parse_host_status(answer("uptime 5"), AGENT) == HostStatus(
+            host="a1", standings={Role.AGENT: AgentState(False)}
+        )
 
     def test_a_leading_master_counts(self) -> None:
         host = replace(HOSTS[0], roles=frozenset({Role.MASTER, Role.AGENT}))
         metrics = {"slaves_active": 3.0, "frameworks_active": 2.0, "tasks_running": 5.0, "tasks_staging": 1.0}
         lines = [f"metric master/{name} {value}" for name, value in metrics.items()]
-        found = read(answer("uptime 5", "standing leader", *lines, "registered yes"), host)
+        found = parse_host_status(answer("uptime 5", "standing leader", *lines, "registered yes"), host)
         assert found.standings[Role.MASTER] == MasterState(standing="leader", agents=3, frameworks=2, tasks=6)
         assert found.standings[Role.AGENT] == AgentState(True)
         assert Role.ZOOKEEPER not in found.standings
@@ -126,12 +130,16 @@ class TestRead:
         ]
         packed = base64.b64encode(gzip.compress(json.dumps({"slaves": agents}).encode())).decode()
         host = replace(HOSTS[0], roles=frozenset({Role.MASTER}))
-        found = read(answer("uptime 5", "standing leader", f"slaves {packed}"), host).standings[Role.MASTER]
+        found = parse_host_status(answer("uptime 5", "standing leader", f"slaves {packed}"), host).standings[
+            Role.MASTER
+        ]
         assert (found.draining, found.drained) == (("a1", "a2"), ("a3",))
 
     def test_a_master_that_knows_of_no_leader(self) -> None:
         host = replace(HOSTS[0], roles=frozenset({Role.MASTER}))
-        assert read(answer("uptime 5", "standing "), host).standings[Role.MASTER] == MasterState(standing="")
+        assert parse_host_status(answer("uptime 5", "standing "), host).standings[Role.MASTER] == MasterState(
+            standing=""
+        )
 
     def test_full_disks_and_why_services_keep_exiting(self) -> None:
         lines = (
@@ -145,7 +153,7 @@ class TestRead:
             "complaint mesos-agent Failed to load flag 'x': password=pass-1234",
             "exits marathon",
         )
-        disk, zookeeper, agent, marathon = read(
+        disk, zookeeper, agent, marathon = parse_host_status(
             answer(*lines), HOSTS[0], lambda text: text.replace("pass-1234", "***")
         ).problems
         assert (disk.id, disk.text) == ("no-space", "15 MB free in /var/lib/zookeeper")
@@ -156,7 +164,7 @@ class TestRead:
         assert marathon.text == "service marathon: the service keeps exiting"
 
     def test_a_process_that_a_signal_has_stopped(self) -> None:
-        (problem,) = read(answer("uptime 5", "stopped mesos-master"), HOSTS[0]).problems
+        (problem,) = parse_host_status(answer("uptime 5", "stopped mesos-master"), HOSTS[0]).problems
         assert problem.text.startswith("service mesos-master: its process was stopped by a signal")
         assert problem.fix.endswith("--signal=CONT mesos-master")
 
@@ -178,18 +186,18 @@ class TestJudge:
         ],
     )
     def test_verdicts(self, modes: tuple[str | None, ...], verdict: EnsembleVerdict, to_lose: int) -> None:
-        ensemble = judge(CLUSTER, statuses(*modes))
+        ensemble = judge_ensemble(CLUSTER, statuses(*modes))
         assert ensemble is not None
         assert ensemble.verdict is verdict
         assert ensemble.to_lose == to_lose
         assert ensemble.missing == tuple(host.name for host, mode in zip(HOSTS, modes, strict=True) if not mode)
 
     def test_not_all_members_asked_gives_no_verdict(self) -> None:
-        assert judge(CLUSTER, statuses("leader", "follower", "follower")[:2]) is None
+        assert judge_ensemble(CLUSTER, statuses("leader", "follower", "follower")[:2]) is None
 
     def test_a_single_server_is_an_ensemble(self) -> None:
         one = replace(CLUSTER, hosts=HOSTS[:1])
-        ensemble = judge(one, statuses("standalone", "", "")[:1])
+        ensemble = judge_ensemble(one, statuses("standalone", "", "")[:1])
         assert ensemble is not None
         assert ensemble.verdict is EnsembleVerdict.HEALTHY
 
@@ -273,7 +281,7 @@ class TestMarathon:
 
     def test_what_the_leading_one_says(self) -> None:
         prefix = "metric service.mesosphere.marathon"
-        found = read(
+        found = parse_host_status(
             answer("uptime 5", "marathon leader", f"{prefix}.app.count 2", f"{prefix}.task.running.count 5.0"),
             self.HOSTS[0],
         )
@@ -296,7 +304,7 @@ class TestMarathon:
         host = replace(self.HOSTS[0], roles=frozenset({Role.MASTER, Role.MARATHON}))
         cluster = replace(self.CLUSTER, hosts=(host,))
         lines = ("standing leader", "marathon leader", *(f"metric master/{metric}" for metric in metrics))
-        hosts = (read(answer("uptime 5", *lines), host),)
+        hosts = (parse_host_status(answer("uptime 5", *lines), host),)
         found = judge_marathons(cluster, hosts)
         assert found is not None
         assert found.subscribed is subscribed
@@ -312,7 +320,7 @@ class TestMarathon:
         ],
     )
     def test_the_leader_follows_from_the_answers(self, answer: str, standing: str) -> None:
-        ask = marathon_service.standing(self.CLUSTER, self.HOSTS[0])
+        ask = marathon_service.build_role_query(self.CLUSTER, self.HOSTS[0])
         script = "printf 'HTTP/1.0 200 OK\\n\\n%s' \"$ANSWER\" | " + ask[ask.index("sed -n") :]
         done = subprocess.run(
             ["dash", "-c", script], env={"ANSWER": answer}, capture_output=True, text=True, check=True
@@ -322,16 +330,16 @@ class TestMarathon:
     def test_tls_and_credentials_where_the_flags_ask_for_them(self) -> None:
         flags = {"disable_http": "", "https_port": "9443", "http_credentials": "anna:secret"}
         cluster = replace(self.CLUSTER, marathon=replace(CLUSTER.marathon, flags=flags))
-        asked = marathon_service.metrics(cluster, self.HOSTS[0])
+        asked = marathon_service.build_metrics_query(cluster, self.HOSTS[0])
         assert "openssl s_client -quiet -connect 10.0.0.1:9443" in asked
         assert ". /usr/local/marathon/conf/credentials.env; " in asked
         assert "secret" not in asked
-        assert marathon_service.address(cluster, self.HOSTS[0]) == "https://10.0.0.1:9443"
+        assert marathon_service.build_url(cluster, self.HOSTS[0]) == "https://10.0.0.1:9443"
 
 
 class TestGreen:
     def status(self, *hosts: HostStatus) -> bool:
-        return ClusterStatus(hosts=hosts, healths={"ensemble": judge(CLUSTER, hosts)}).green
+        return ClusterStatus(hosts=hosts, healths={"ensemble": judge_ensemble(CLUSTER, hosts)}).green
 
     def test_all_well(self) -> None:
         assert self.status(*statuses("leader", "follower", "follower"))
@@ -351,7 +359,7 @@ class TestGreen:
 
 
 def test_stopping_asks_the_init_of_the_host() -> None:
-    steps = services.stop_steps()
+    steps = services.make_stop_steps()
     assert [step.stage.name for step in steps][-5:] == [
         "marathon",
         "mesos-agent",
@@ -359,26 +367,26 @@ def test_stopping_asks_the_init_of_the_host() -> None:
         "mesos-master",
         "zookeeper",
     ]
-    systemd = steps[-1].resources(CLUSTER, HOSTS[0], assumed("debian"))[0]
-    plain = steps[-1].resources(CLUSTER, HOSTS[0], replace(assumed("debian"), init="script"))[0]
+    systemd = steps[-1].resources(CLUSTER, HOSTS[0], make_typical_facts("debian"))[0]
+    plain = steps[-1].resources(CLUSTER, HOSTS[0], replace(make_typical_facts("debian"), init="script"))[0]
     assert isinstance(systemd, Command)
     assert isinstance(plain, Command)
     assert systemd.apply == "systemctl stop zookeeper.service"
     assert plain.apply == "/etc/init.d/zookeeper stop"
-    assert list(steps[-1].resources(CLUSTER, AGENT, assumed("debian"))) == []
+    assert list(steps[-1].resources(CLUSTER, AGENT, make_typical_facts("debian"))) == []
 
 
 def test_bootstrap_leaves_the_start_of_mesos_to_start_cluster() -> None:
-    stage = tasks.stage("agents")
-    enabled, *_ = tasks.resources_of(stage, CLUSTER, AGENT, assumed("debian"))
-    started, *_ = services.start_steps()[3].resources(CLUSTER, AGENT, assumed("debian"))
+    stage = tasks.get_stage("agents")
+    enabled, *_ = tasks.resources_of(stage, CLUSTER, AGENT, make_typical_facts("debian"))
+    started, *_ = services.make_start_steps()[3].resources(CLUSTER, AGENT, make_typical_facts("debian"))
     assert isinstance(enabled, Service)
     assert not enabled.start
     assert started == replace(enabled, start=True)
 
 
 def test_every_service_has_a_stage_of_bootstrap() -> None:
-    assert [step.stage.name for step in services.start_steps()] == [service.stage for service in COMPONENTS]
+    assert [step.stage.name for step in services.make_start_steps()] == [service.stage for service in COMPONENTS]
 
 
 def test_versions_are_told_by_host_if_they_differ() -> None:
@@ -390,7 +398,7 @@ def test_problems_keep_the_fields_that_each_place_of_the_document_was_released_w
     problem = Problem("id", ("m1",), "text", "fix", title="title")
     master = MasterState(standing="leader", set_aside=(problem,))
     host = HostStatus(host="m1", standings={Role.MASTER: master}, problems=(problem,))
-    document = ClusterStatus(hosts=(host,), out_of_date=problem, disasters=(problem,)).document()
+    document = ClusterStatus(hosts=(host,), out_of_date=problem, disasters=(problem,)).to_document()
     assert document["out_of_date"] == {"id": "id", "what": "text", "fix": "fix"}
     assert document["disasters"] == [{"id": "id", "what": "title", "hosts": ("m1",), "evidence": "text", "fix": "fix"}]
     [of_host] = document["hosts"]
@@ -400,5 +408,5 @@ def test_problems_keep_the_fields_that_each_place_of_the_document_was_released_w
 @pytest.mark.parametrize(("asked", "verdict"), [(4, "green"), (2, "green (only 2 of 4 hosts checked)")])
 def test_the_verdict_says_if_it_leaves_hosts_out(asked: int, verdict: str, capsys: pytest.CaptureFixture[str]) -> None:
     hosts = tuple(HostStatus(host=host.name) for host in CLUSTER.hosts[:asked])
-    status_table.show(CLUSTER, ClusterStatus(hosts=hosts))
+    status_table.show_status(CLUSTER, ClusterStatus(hosts=hosts))
     assert capsys.readouterr().out.splitlines()[-1] == f"status c: {verdict}"

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl import __version__
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.types import Packages, Service
@@ -30,7 +30,7 @@ SAME = FileComparison()
 @pytest.fixture
 def hosts(cli, monkeypatch):
     hosts = FakeHosts(monkeypatch)
-    monkeypatch.setattr("mesosctl.verify.fixtures.Fixtures._on", lambda _, node: hosts._reach(node.name))
+    monkeypatch.setattr("mesosctl.verify.fixtures.Fixtures._connect_to", lambda _, node: hosts._reach(node.name))
     monkeypatch.setattr("mesosctl.operations.proxy_gate.try_changed_settings", lambda *_: None)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setenv("PROXY_PASSWORD", "not-for-output")
@@ -160,10 +160,10 @@ def test_a_host_from_a_bundle_needs_no_repository(hosts):
     def lacks_repository():
         return "/etc/yum.repos.d/docker-ce.repo (differs)" in compare()["a1"].differences
 
-    hosts["a1"].facts = assumed("redhat")
+    hosts["a1"].facts = make_typical_facts("redhat")
     assert lacks_repository()
 
-    hosts["a1"].facts = replace(assumed("redhat"), offline=True)
+    hosts["a1"].facts = replace(make_typical_facts("redhat"), offline=True)
     assert not lacks_repository()
 
 

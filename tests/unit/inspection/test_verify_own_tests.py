@@ -21,7 +21,7 @@ proxy: {http: 'http://10.0.0.9:3128', username: anna, password: 'env:PROXY_PASSW
 @pytest.fixture(autouse=True)
 def hosts(cli, monkeypatch):
     hosts = FakeHosts(monkeypatch)
-    monkeypatch.setattr("mesosctl.verify.fixtures.Fixtures._on", lambda _, node: hosts._reach(node.name))
+    monkeypatch.setattr("mesosctl.verify.fixtures.Fixtures._connect_to", lambda _, node: hosts._reach(node.name))
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setenv("PROXY_PASSWORD", PASSWORD)
     Path("inventory.yaml").write_text(INVENTORY)

@@ -15,15 +15,15 @@ import click
 import pytest
 
 from mesosctl.cli.diagnose import doctor
-from mesosctl.cli.output.health_lines import app_lines, certificate_lines
+from mesosctl.cli.output.health_lines import format_expiry_notices, format_troubled_apps
 from mesosctl.engine.scripts import TELL
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
-from mesosctl.inspection.doctor import diagnose, faulty_hosts
+from mesosctl.inspection.doctor import diagnose, find_faulty_hosts
 from mesosctl.inspection.doctor_run import Examination
-from mesosctl.inspection.status import ClusterStatus, read
+from mesosctl.inspection.status import ClusterStatus, parse_host_status
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.problems import Problem
 from mesosctl.security import certificates
@@ -46,14 +46,14 @@ NOW = datetime.now(UTC)
 def answer(*lines):
     values = PrintedValues("N")
     for line in lines:
-        values.line(f"N {line}")
+        values.add_line(f"N {line}")
     return values
 
 
 def status_with(*apps, drained=()):
     members = {"leaders": ("m1",), "followers": (), "missing": (), "address": "", "tasks": 0}
     masters = Masters(**members, agents=1, agents_declared=1, drained=drained, draining=(), frameworks=1)
-    marathons = marathon.Marathons(**members, apps=len(apps), troubled=apps)
+    marathons = marathon.MarathonHealth(**members, apps=len(apps), troubled=apps)
     return ClusterStatus(hosts=(), healths={"masters": masters, "marathon": marathons})
 
 
@@ -68,7 +68,7 @@ def test_the_document_has_a_summary_of_each_diagnosis_even_if_its_details_are_un
     summary = {"id": "/web", "kind": "app", "status": "failing", "cause": "crash", "message": "why"}
     known = summary | {"instances": {"desired": 3, "running": 1, "old": 1}, "failing": {"host": "a1"}}
     word = base64.b64encode(gzip.compress(json.dumps({"diagnoses": [known, known | {"failing": 1}]}).encode())).decode()
-    state = marathon.read(answer("marathon leader", f"diagnoses {word}"))
+    state = marathon.parse_status(answer("marathon leader", f"diagnoses {word}"))
     status = replace(status_with(*state.troubled), hosts=(HostStatus(host="m1", standings={Role.MARATHON: state}),))
     document = json.loads(json.dumps(status.document()))
     assert document["marathon"]["troubled"] == [
@@ -81,7 +81,7 @@ def test_the_document_has_a_summary_of_each_diagnosis_even_if_its_details_are_un
 def test_apps_in_trouble_are_listed_and_the_cluster_stays_green():
     status = status_with(waits("resources"), CRASHES)
     assert status.green
-    assert [click.unstyle(line) for line in app_lines(status)] == [
+    assert [click.unstyle(line) for line in format_troubled_apps(status)] == [
         "Apps: 1 failing, 1 waiting",
         "  /web is failing, 1 of 2 running: crashed once",
         "  /db is waiting, 0 of 1 running: why",
@@ -100,7 +100,7 @@ def test_apps_in_trouble_are_listed_and_the_cluster_stays_green():
     ],
 )
 def test_an_app_is_a_cause_only_if_the_cluster_is_at_fault(app, drained, causes):
-    named = work_causes.of_apps(CLUSTER, status_with(app, drained=drained))
+    named = work_causes.find_awaited_agents(CLUSTER, status_with(app, drained=drained))
     assert [(cause.id, cause.hosts) for cause in named] == causes
 
 
@@ -120,7 +120,7 @@ def test_an_app_is_a_cause_only_if_the_cluster_is_at_fault(app, drained, causes)
     ],
 )
 def test_an_app_that_cannot_work_is_a_cause_unless_the_fault_is_its_own(app, cause):
-    assert [named.id for named in work_causes.of_stuck_apps(CLUSTER, status_with(app))] == ([cause] if cause else [])
+    assert [named.id for named in work_causes.find_stuck_apps(CLUSTER, status_with(app))] == ([cause] if cause else [])
 
 
 def test_tasks_on_a_disconnected_agent_are_a_cause():
@@ -132,13 +132,17 @@ def test_tasks_on_a_disconnected_agent_are_a_cause():
     word = base64.b64encode(gzip.compress(json.dumps({"slaves": agents}).encode())).decode()
     state = master.read(answer("standing leader", f"slaves {word}"))
     status = ClusterStatus(hosts=(HostStatus(host="m1", standings={Role.MASTER: state}),))
-    assert [(cause.id, cause.hosts) for cause in work_causes.of_cut_off_agents(status, ())] == [("cut-off", ("gone",))]
-    assert not list(work_causes.of_cut_off_agents(status, ["gone"]))
+    assert [(cause.id, cause.hosts) for cause in work_causes.find_cut_off_agents(status, ())] == [
+        ("cut-off", ("gone",))
+    ]
+    assert not list(work_causes.find_cut_off_agents(status, ["gone"]))
 
 
 def test_probes_that_fail_alike_are_one_cause():
     verdicts = (ProbeVerdict.PASSED, ProbeVerdict.PORT, ProbeVerdict.NOT_PROBED, ProbeVerdict.PORT)
-    (cause,) = work_causes.of_probes(AgentProbe(f"a{number}", verdict) for number, verdict in enumerate(verdicts))
+    (cause,) = work_causes.summarize_failed_probes(
+        AgentProbe(f"a{number}", verdict) for number, verdict in enumerate(verdicts)
+    )
     assert (cause.id, cause.hosts) == ("port-blocked", ("a1", "a3"))
 
 
@@ -154,7 +158,7 @@ def test_probes_that_fail_alike_are_one_cause():
 def test_a_firewall_before_the_tasks_is_one_cause(knocks, verdict, is_repeated):
     server = replace(SERVER, roles=frozenset({Role.MASTER, Role.MARATHON}))
     port_probes = {(AGENT.address, port): outcome for port, outcome in knocks.items()}
-    facts = {server.name: replace(assumed("debian"), port_probes=port_probes)}
+    facts = {server.name: replace(make_typical_facts("debian"), port_probes=port_probes)}
     cause = Problem("node-ports", (server.name,), "", title="blocked connections")
     cluster = replace(CLUSTER, hosts=(server, AGENT))
     assert work_causes.repeats_probes(cause, cluster, facts, [AgentProbe(AGENT.name, verdict)]) is is_repeated
@@ -163,12 +167,14 @@ def test_a_firewall_before_the_tasks_is_one_cause(knocks, verdict, is_repeated):
 def test_an_agent_with_a_volume_that_is_set_aside_is_not_green():
     items = {"set_aside": [{"kind": "volume", "id": "db#data#1", "reason": "why"}]}
     word = base64.b64encode(gzip.compress(json.dumps(items).encode())).decode()
-    host = read(answer(f"unit mesos-agent {UNIT}", "registered yes", f"agent_set_aside {word}"), AGENT)
+    host = parse_host_status(answer(f"unit mesos-agent {UNIT}", "registered yes", f"agent_set_aside {word}"), AGENT)
     assert not ClusterStatus(hosts=(host,)).green
 
 
 def test_marathon_is_counted_by_the_names_of_1_7_too():
-    state = marathon.read(answer("metric marathon.apps.active.gauge 3", "metric marathon.instances.running.gauge 7"))
+    state = marathon.parse_status(
+        answer("metric marathon.apps.active.gauge 3", "metric marathon.instances.running.gauge 7")
+    )
     assert (state.apps, state.tasks) == (3, 7)
 
 
@@ -193,14 +199,14 @@ UNIT = "LoadState=loaded ActiveState=active UnitFileState=enabled"
     ],
 )
 def test_a_service_that_runs_but_cannot_work_is_not_green(host, works, fault, cause):
-    assert ClusterStatus(hosts=(read(answer(*works), host),)).green
-    status = ClusterStatus(hosts=(read(answer(*works, fault), host),))
+    assert ClusterStatus(hosts=(parse_host_status(answer(*works), host),)).green
+    status = ClusterStatus(hosts=(parse_host_status(answer(*works, fault), host),))
     assert not status.green
     assert [each.id for each in diagnose(CLUSTER, {}, (), status)] == [cause]
 
 
 def test_an_agent_without_its_docker_engine_is_not_green():
-    host = read(answer(f"unit mesos-agent {UNIT}", "registered yes", "docker_stopped yes"), AGENT)
+    host = parse_host_status(answer(f"unit mesos-agent {UNIT}", "registered yes", "docker_stopped yes"), AGENT)
     status = ClusterStatus(hosts=(host,))
     assert not status.green
     assert [problem.id for problem in host.problems] == ["docker-stopped"]
@@ -218,7 +224,7 @@ def test_an_agent_without_its_docker_engine_is_not_green():
     ],
 )
 def test_an_empty_ensemble_gets_no_session(srvr, in_use):
-    command = f"said='{srvr}'; {session.is_in_use('said')}"
+    command = f"said='{srvr}'; {session.build_in_use_test('said')}"
     assert (subprocess.run(["sh", "-c", command], check=False).returncode == 0) is in_use
 
 
@@ -233,22 +239,22 @@ def test_the_runtimes_python_is_tried(tmp_path, packed_for, link, replaced):
     (tmp_path / "lib/mesosctl/lib" / packed_for).mkdir(parents=True)
     (tmp_path / "lib/mesosctl/bin").mkdir()
     (tmp_path / "lib/mesosctl/bin/python3").symlink_to(link)
-    program = f"n=N\n{TELL}{interpreter.question((str(tmp_path), str(tmp_path / 'none')))}"
+    program = f"n=N\n{TELL}{interpreter.build_python_check((str(tmp_path), str(tmp_path / 'none')))}"
     printed = subprocess.run(["sh", "-c", program], capture_output=True, text=True, check=True).stdout
     assert printed == (f"N python_replaced {link}\n" if replaced else "")
 
 
 def test_only_the_authority_that_signed_counts_and_no_key_is_sent(tmp_path):
-    authority, stranger = certificates.authority("c", NOW), certificates.authority("old", NOW - timedelta(days=9000))
-    own = certificates.certified(authority, ("a1",), NOW)
+    authority, stranger = certificates.create_ca("c", NOW), certificates.create_ca("old", NOW - timedelta(days=9000))
+    own = certificates.issue_certificate(authority, ("a1",), NOW)
     cluster = replace(CLUSTER, mesos=Mesos(prefix=str(tmp_path), tls=Tls(certificate="c.pem", key="k.pem")))
     (tmp_path / "etc/mesos").mkdir(parents=True)
     (tmp_path / "etc/mesos/certificate.pem").write_text(own.identity.key + own.identity.certificate)
     (tmp_path / "etc/mesos/ca.pem").write_text(stranger.certificate + authority.certificate)
-    program = f"n=N\n{TELL}{certificate_expiry.question(cluster).splitlines()[0]}"
+    program = f"n=N\n{TELL}{certificate_expiry.build_certificate_query(cluster).splitlines()[0]}"
     word = subprocess.run(["sh", "-c", program], capture_output=True, text=True, check=True).stdout.split()[2]
     assert b"PRIVATE" not in base64.b64decode(word)
-    host, signer = certificate_expiry.read([word])
+    host, signer = certificate_expiry.parse_certificate_answers([word])
     assert (host, signer.kind) == (Expiry("host", int(own.until)), "authority")
     assert signer.until > host.until
 
@@ -268,7 +274,7 @@ def test_only_the_authority_that_signed_counts_and_no_key_is_sent(tmp_path):
 def test_certificates_are_reported_90_days_ahead(kind, days, green, words):
     expiry = Expiry(kind, int((NOW + timedelta(days=days)).timestamp()))
     status = ClusterStatus(hosts=(HostStatus(host="a1", certificates=(expiry,)),))
-    lines = map(click.unstyle, certificate_lines(replace(CLUSTER, secure=True), status))
+    lines = map(click.unstyle, format_expiry_notices(replace(CLUSTER, secure=True), status))
     assert all(word in line for word, line in zip(words, lines, strict=True))
     assert status.green is green
 
@@ -276,17 +282,19 @@ def test_certificates_are_reported_90_days_ahead(kind, days, green, words):
 @pytest.mark.parametrize(("days", "faulty"), [(3, set()), (-1, {"a1"})])
 def test_only_an_expired_certificate_keeps_doctor_from_probing(days, faulty):
     made = NOW + timedelta(days=days) - certificates.VALID
-    own = certificates.certified(certificates.authority("c", made), ("a1",), made)
+    own = certificates.issue_certificate(certificates.create_ca("c", made), ("a1",), made)
     causes = diagnose(CLUSTER, {}, [], ClusterStatus(hosts=()), certificates={"a1": own.identity.certificate})
     assert [cause.id for cause in causes] == ["certificate"]
-    assert faulty_hosts(causes) == faulty
+    assert find_faulty_hosts(causes) == faulty
 
 
 def test_the_node_exporter_has_the_certificates_and_all_disks():
-    authority = certificates.authority("c", NOW)
-    own = certificates.certified(authority, ("a1",), NOW)
+    authority = certificates.create_ca("c", NOW)
+    own = certificates.issue_certificate(authority, ("a1",), NOW)
     cluster = replace(CLUSTER, mesos=Mesos(tls=Tls(certificate="c.pem", key="k.pem", ca=authority.certificate)))
-    resources = monitoring.resources(cluster, replace(AGENT, certificate=own.identity.certificate), assumed("debian"))
+    resources = monitoring.resources(
+        cluster, replace(AGENT, certificate=own.identity.certificate), make_typical_facts("debian")
+    )
     content = "".join(getattr(resource, "content", "") for resource in resources)
     assert f'mesosctl_certificate_expiry_timestamp_seconds{{kind="host"}} {int(own.until)}\n' in content
     assert '{kind="authority"}' in content
@@ -294,15 +302,15 @@ def test_the_node_exporter_has_the_certificates_and_all_disks():
 
 
 def test_an_app_that_other_tasks_crowd_out_is_not_blamed():
-    causes = work_causes.of_stuck_apps(CLUSTER, status_with(waits("resources")), crowded_out={"/db"})
+    causes = work_causes.find_stuck_apps(CLUSTER, status_with(waits("resources")), crowded_out={"/db"})
     assert [cause.id for cause in causes] == ["full"]
-    assert not list(work_causes.of_stuck_apps(CLUSTER, status_with(waits("resources"))))
+    assert not list(work_causes.find_stuck_apps(CLUSTER, status_with(waits("resources"))))
 
 
 def test_doctor_does_not_end_with_healthy_below_an_app_in_trouble():
-    assert click.unstyle(doctor.verdict(Examination(status_with(), (), ()))) == "healthy"
+    assert click.unstyle(doctor.format_verdict(Examination(status_with(), (), ()))) == "healthy"
     troubled = Examination(status_with(CRASHES), (), ())
     assert troubled.healthy
-    assert click.unstyle(doctor.verdict(troubled)) == (
+    assert click.unstyle(doctor.format_verdict(troubled)) == (
         "1 app in trouble, but no fault in the cluster; see mesosctl app show /web"
     )

@@ -171,7 +171,7 @@ def test_the_edition_does_not_change_while_a_rollback_is_possible(team):
 def test_the_edition_does_not_change_together_with_the_version(team, monkeypatch, limit):
     set_up_with(team, 1)
     monkeypatch.setattr("mesosctl.operations.upgrade.implicit.is_possible", Mock(return_value=True))
-    monkeypatch.setattr("mesosctl.operations.upgrade.implicit.planned", Mock())
+    monkeypatch.setattr("mesosctl.operations.upgrade.implicit.plan_upgrade", Mock())
 
     team.anna.check_out(f"{OPEN}defaults: 2\n")
     assert "its rollback could not undo edition 2" in team.anna.run(f"bootstrap -y {limit}", 4).text

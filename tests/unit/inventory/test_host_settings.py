@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.disks import DiskFacts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.mesos import Configured, MesosFacts
@@ -36,7 +36,9 @@ def inventory(tmp_path):
 
 def facts_with(flags=None, **disk):
     agent = Configured(runtime="bundled", started=True, flags=flags) if flags else None
-    return replace(assumed("debian"), disks={**WORK_DIR, "/mnt/db": DiskFacts(**disk)}, mesos=MesosFacts(agent=agent))
+    return replace(
+        make_typical_facts("debian"), disks={**WORK_DIR, "/mnt/db": DiskFacts(**disk)}, mesos=MesosFacts(agent=agent)
+    )
 
 
 def test_a_host_overrides_its_sets_and_they_override_the_cluster(inventory):
@@ -99,11 +101,11 @@ def test_a_running_agent_may_gain_and_lose_a_zone_and_a_disk_without_volumes(inv
     plain = load_inventory(inventory({"a1": {"resources": {"cpus": 2}}}))
     grown = load_inventory(inventory({"a1": {"resources": {"cpus": 2}, "disks": [MOUNT], "zone": "a"}}))
     before, after = (agent_flags(each, each.host("a1"), facts_with(size=1000)) for each in (plain, grown))
-    assert not list(agents.refusals(grown, {"a1": facts_with(before, size=1000)}))
+    assert not list(agents.find_refusals(grown, {"a1": facts_with(before, size=1000)}))
     unused = facts_with(after, size=1000)
-    assert not list(agents.refusals(plain, {"a1": unused}))
+    assert not list(agents.find_refusals(plain, {"a1": unused}))
     in_use = replace(unused, mesos=replace(unused.mesos, reserved_paths=("/mnt/db",)))
-    (refusal,) = agents.refusals(plain, {"a1": in_use})
+    (refusal,) = agents.find_refusals(plain, {"a1": in_use})
     assert refusal.text == "the agent would lose /mnt/db, where it has persistent volumes"
     assert agent_flags(grown, grown.host("a1"), facts_with(after, size=990)) == after, "ZFS shrinks as its pool fills"
 
@@ -119,7 +121,7 @@ def test_a_running_agent_may_gain_and_lose_a_zone_and_a_disk_without_volumes(inv
 )
 def test_a_mount_disk_must_be_mounted_ours_and_large_enough(inventory, present, refused):
     cluster = load_inventory(inventory({"a1": {"disks": [{**MOUNT, "size": 500}]}}))
-    refusals = list(disks.refusals(cluster, {"a1": facts_with(**present)}))
+    refusals = list(disks.find_refusals(cluster, {"a1": facts_with(**present)}))
     assert [refusal.id for refusal in refusals] == refused
     assert not any(refusal.may_be_accepted for refusal in refusals)
 
@@ -130,8 +132,8 @@ def test_a_mount_disk_must_be_mounted_ours_and_large_enough(inventory, present, 
 )
 def test_mirrors_are_refused_where_docker_would_not_start_again(inventory, engine):
     cluster = load_inventory(inventory(docker={"mirrors": "https://mirror.example"}))
-    facts = replace(assumed("debian"), docker_engine=DockerFacts(**engine))
-    assert [refusal.id for refusal in registries.refusals(cluster, "a1", facts)] == ["docker-mirrors"]
+    facts = replace(make_typical_facts("debian"), docker_engine=DockerFacts(**engine))
+    assert [refusal.id for refusal in registries.find_mirror_refusals(cluster, "a1", facts)] == ["docker-mirrors"]
 
 
 def test_a_mirror_with_a_path_is_refused(inventory):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.tasks.marathon import configuration
 from mesosctl.tasks.mesos.flags import master_flags
@@ -15,7 +15,7 @@ def test_limits_become_flags_of_the_servers(tmp_path):
     path.write_text(HOSTS + "marathon: {limits: {instances: 20000, ports: 500}}\nmesos: {master: {limits: {tasks: 9}}}")
     cluster = load_inventory(path)
     assert master_flags(cluster, cluster.host("m1"))["limits"] == "tasks=9"
-    resources = configuration.resources(cluster, cluster.host("m1"), assumed("debian"))
+    resources = configuration.resources(cluster, cluster.host("m1"), make_typical_facts("debian"))
     assert any("--limits instances=20000,ports=500" in getattr(resource, "content", "") for resource in resources)
 
 

@@ -14,7 +14,7 @@ from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.problems import Severity
 from mesosctl.settings.problem import InvalidInventory, InventoryProblem
-from mesosctl.settings.references import masks
+from mesosctl.settings.references import list_secret_texts
 from tests.calls import calls
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGWpZ8lVAq6Rv+xgLaDqf2ZPlKcrYwwFLWxkNQ3ZJ8oL"
@@ -99,7 +99,7 @@ def test_secrets_of_marathon_are_references(monkeypatch: pytest.MonkeyPatch) -> 
     text = ONE + "marathon: {flags: {MARATHON_HTTP_CREDENTIALS: 'env:LOGIN', hostname: 'env:LOGIN'}}\n"
     made = cluster(text)
     assert made.marathon.flags == {"http_credentials": "anna:pass word", "hostname": "env:LOGIN"}
-    assert "anna:pass word" in masks(made)
+    assert "anna:pass word" in list_secret_texts(made)
     found = loaded(text.replace("env:LOGIN", "anna:x", 1))
     assert [problem.message for problem in found.problems] == ["the inventory contains a secret in plain text"]
     monkeypatch.delenv("LOGIN")
@@ -195,8 +195,8 @@ class TestSecrets:
             ONE + "ssh: {password: env:A}\nproxy: {username: u, password: env:B}\n"
             "zookeeper: {credentials: {username: u, password: env:C}}\n"
         )
-        assert masks(made)[1:] == ("b3BlbnNzaC1rZXktdjEAAAAA", "bbbb", "ccc", "aa")
-        assert masks(made)[0].startswith("-----BEGIN-----\n")
+        assert list_secret_texts(made)[1:] == ("b3BlbnNzaC1rZXktdjEAAAAA", "bbbb", "ccc", "aa")
+        assert list_secret_texts(made)[0].startswith("-----BEGIN-----\n")
 
 
 class TestState:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.identity import ClusterRecord, IdentityFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inventory import edit, naming
@@ -22,7 +22,7 @@ from tests.unit.fake_hosts import FakeHosts
 
 FILE = Path("inventory.yaml")
 LISTS = "# our cluster\nmasters: [192.0.2.11, 192.0.2.12, 192.0.2.13]\nslaves: [192.0.2.21, 192.0.2.22]\n"
-RHEL_8 = replace(assumed("redhat"), os_version="8.10")
+RHEL_8 = replace(make_typical_facts("redhat"), os_version="8.10")
 
 
 @pytest.fixture
@@ -97,15 +97,15 @@ def test_an_inventory_that_cannot_be_written_keeps_its_derived_name(mesosctl, mo
 
 def test_a_process_that_comes_second_does_not_rename_the_cluster(mesosctl):
     first = load_inventory(FILE)
-    naming.claim(first)
+    naming.persist_name(first)
     second = read_bytes(LISTS.replace("192.0.2.1", "192.0.2.3").encode(), FILE).cluster
-    assert naming.claim(second) == ""
+    assert naming.persist_name(second) == ""
     assert load_inventory(FILE).name == first.name != second.name
 
 
 def test_a_host_without_a_recorded_name_is_told_which_name_to_write(mesosctl, hosts):
     record = ClusterRecord(name="mesos-1", servers=(), addresses=("192.0.2.11",))
-    hosts["192.0.2.11"].facts = replace(assumed("debian"), identity=IdentityFacts(record=record))
+    hosts["192.0.2.11"].facts = replace(make_typical_facts("debian"), identity=IdentityFacts(record=record))
     assert "write `name: mesos-1` into the inventory" in mesosctl("bootstrap -y", 4).err
 
 
@@ -121,9 +121,9 @@ def installed(cluster):
     for host in cluster.hosts:
         data = DataDirectory(path=cluster.zookeeper.data_dir, myid=str(host.zookeeper_id))
         facts[host.name] = replace(
-            assumed("debian"),
+            make_typical_facts("debian"),
             zookeeper=ZooKeeperFacts(settings={"dataDir": data.path, **peers}, directories={data.path: data}),
-            identity=IdentityFacts(record=identity.record_of(cluster, host, assumed("debian"))),
+            identity=IdentityFacts(record=identity.record_of(cluster, host, make_typical_facts("debian"))),
         )
     return facts
 
@@ -160,7 +160,7 @@ def test_ids_are_never_changed_or_reused(mesosctl, ensembles, expected):
 def test_a_server_that_is_down_or_wiped_keeps_its_id(mesosctl):
     facts = installed(after((5, 6, 7), (5, 1, 7)))
     del facts["192.0.2.5"]
-    facts["192.0.2.1"] = assumed("debian")
+    facts["192.0.2.1"] = make_typical_facts("debian")
     assert ids(assign_zookeeper_ids(declared(1, 5, 7), facts)) == {5: 1, 7: 3, 1: 4}
 
 
@@ -222,7 +222,7 @@ def test_names_and_an_optional_ingress_are_left_out_on_rhel_8_until_it_is_upgrad
         ["192.0.2.22"]
     ] * 2
     mesosctl("plan --limit 192.0.2.11")
-    hosts["192.0.2.21"].facts = assumed("redhat")
+    hosts["192.0.2.21"].facts = make_typical_facts("redhat")
     assert "left out" not in mesosctl("bootstrap -y").err
     assert len(load_inventory(FILE).with_role(Role.INGRESS)) == 2
 
@@ -263,10 +263,10 @@ def test_a_lost_server_is_replaced_by_a_host_that_cannot_have_names(mesosctl, ho
     monkeypatch.setattr("mesosctl.operations.hosts.replace.scan", lambda *_: [])
     monkeypatch.setattr("mesosctl.operations.hosts.replace.require_quorum_without", lambda name: lambda context: None)
     monkeypatch.setattr("mesosctl.operations.hosts.remove.mark_gone", lambda *_: None)
-    monkeypatch.setattr("mesosctl.operations.apps.drain.Drain._read", lambda _: {})
+    monkeypatch.setattr("mesosctl.operations.apps.drain.Drain._fetch_workloads", lambda _: {})
     FILE.write_text(LISTS.replace("192.0.2.21", "192.0.2.13"))
     mesosctl("bootstrap -y")
-    hosts["192.0.2.9"].facts = replace(assumed("debian"), os_id="debian", os_version="11")
+    hosts["192.0.2.9"].facts = replace(make_typical_facts("debian"), os_id="debian", os_version="11")
     assert "192.0.2.9 will join as server 4" in mesosctl("replace 192.0.2.13 192.0.2.9 --force -y").out
     cluster = load_inventory(FILE)
     assert ids(cluster) == {9: 4, 11: 1, 12: 2, 22: None}

@@ -15,7 +15,7 @@ import yaml
 
 from mesosctl.inventory import example, host_settings, spec
 from mesosctl.inventory.editions import EDITIONS
-from mesosctl.inventory.initial import initial, targets
+from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema
 from mesosctl.inventory.spec_lists import LISTS
@@ -196,15 +196,15 @@ def test_the_loader_rejects_what_the_schema_rejects(name: str, value: str) -> No
         if any(jsonschema.Draft202012Validator(schema).is_valid(form) for form in forms):
             continue
         reader = SettingsReader(Path())
-        node = parse_yaml(f"{key.name}: {value}\n", reader.malformed)
+        node = parse_yaml(f"{key.name}: {value}\n", reader.report_invalid_yaml)
         assert node is not None
-        section.values(node, (), reader)
+        section.read_values(node, (), reader)
         assert reader.findings, (key.name, value)
 
 
 @pytest.mark.parametrize("count", [1, 2, 3, 4, 7, 40])
 def test_init_writes_what_is_valid(count: int) -> None:
-    text = initial("demo", targets([f"ops@192.0.2.{number}" for number in range(1, count + 1)]))
+    text = generate_inventory("demo", parse_given_hosts([f"ops@192.0.2.{number}" for number in range(1, count + 1)]))
     loaded = read_bytes(text.encode(), Path("inventory.yaml"))
     assert loaded.problems == ()
     assert loaded.cluster is not None
@@ -221,7 +221,7 @@ def test_init_writes_what_is_valid(count: int) -> None:
 
 
 def test_commented_lines_of_init_are_valid() -> None:
-    text = initial("demo", targets(["ops@192.0.2.1", "ops@192.0.2.2"]), secure=True)
+    text = generate_inventory("demo", parse_given_hosts(["ops@192.0.2.1", "ops@192.0.2.2"]), secure=True)
     active = re.sub(r"^( *)# (?= *[a-z_]+:( |$))", r"\1", text, flags=re.M)
     assert len(active) < len(text) - 20
     loaded = read_bytes(active.encode(), Path("inventory.yaml"), require_secrets=False)

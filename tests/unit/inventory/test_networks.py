@@ -14,7 +14,7 @@ import pytest
 from mesosctl import tasks
 from mesosctl.ansible.inventory import AnsibleInventory
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import Facts, assumed, network
+from mesosctl.facts import Facts, make_typical_facts, network
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.inventory.load import load_inventory
@@ -49,9 +49,9 @@ def told(*lines: str, running: bool = False, daemon_json: str | None = None) -> 
     """The facts of a host whose program has printed these lines."""
     answer = PrintedValues("n")
     for line in ("address 127.0.0.1", "address 10.0.0.2", route("0.0.0.0/0", "eth0", via_gateway=True), *lines):
-        answer.line(f"n {line}")
+        answer.add_line(f"n {line}")
     facts = replace(network.read(answer), daemon_json=daemon_json)
-    return replace(assumed("debian"), network=facts, docker_engine=DockerFacts(running=running))
+    return replace(make_typical_facts("debian"), network=facts, docker_engine=DockerFacts(running=running))
 
 
 def agent_of(master: str, own: str = "10.0.0.2") -> Cluster:
@@ -63,7 +63,7 @@ def agent_of(master: str, own: str = "10.0.0.2") -> Cluster:
 
 
 def refused(cluster: Cluster, facts: Facts) -> list[str]:
-    return [refusal.id for refusal in safety_checks.network.of_bridges(cluster, {"a": facts})]
+    return [refusal.id for refusal in safety_checks.network.check_docker_bridges(cluster, {"a": facts})]
 
 
 @pytest.mark.parametrize(
@@ -83,11 +83,11 @@ def test_ssh_address_counts_for_the_control_machine_alone(
     hosts = (f'address: 10.0.0.1, ssh: {{address: "{given}"}}', "address: 10.0.0.2, ssh: {jump: h1}")
     cluster = loaded(tmp_path, *hosts, more="ssh: {config: config}")
     first, second = cluster.hosts
-    for endpoint in (Endpoints(cluster).of(first), Endpoints(cluster).of(second).jump):
+    for endpoint in (Endpoints(cluster).resolve(first), Endpoints(cluster).resolve(second).jump):
         assert endpoint
         assert (endpoint.address, endpoint.port) == reached
     assert (first.address, first.ssh.port) == ("10.0.0.1", 22)
-    variables = AnsibleInventory(cluster).variables(first)
+    variables = AnsibleInventory(cluster).build_host_variables(first)
     assert (variables["ansible_host"], variables["ansible_port"]) == (name, reached[1])
 
 
@@ -133,7 +133,7 @@ def test_the_operators_bridge_is_refused_rather_than_changed() -> None:
 def test_a_running_engine_is_left_alone() -> None:
     cluster, facts = agent_of("172.17.5.5"), told(route("172.17.0.0/16", "docker0"), running=True)
     assert (bridge.resources(cluster, facts), refused(cluster, facts)) == ([], [])
-    assert list(bridge.hidden(cluster, facts).values()) == [["m (172.17.5.5)"]]
+    assert list(bridge.find_hidden_addresses(cluster, facts).values()) == [["m (172.17.5.5)"]]
 
 
 @pytest.mark.parametrize("family", ["debian", "redhat"])
@@ -141,7 +141,7 @@ def test_no_file_has_an_ipv6_address_and_a_port_without_brackets(family: str) ->
     host = Host(name="h", address="fd00::a", roles=frozenset(Role), zookeeper_id=1)
     cluster = replace(agent_of(""), hosts=(host,))
     for stage in tasks.STAGES:
-        for resource in tasks.resources_of(stage, cluster, host, assumed(family)):
+        for resource in tasks.resources_of(stage, cluster, host, make_typical_facts(family)):
             assert "fd00::a:" not in repr(resource), resource.id
 
 

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import MesosFacts
-from mesosctl.inspection.check.all_checks import findings
-from mesosctl.inventory.editions import EDITIONS, Default, in_edition
-from mesosctl.inventory.effective import EffectiveSetting, effective_settings
-from mesosctl.inventory.initial import initial, targets
+from mesosctl.inspection.check.all_checks import run_all_checks
+from mesosctl.inventory.editions import EDITIONS, Default, apply_edition
+from mesosctl.inventory.effective import EffectiveSetting, list_effective_settings
+from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import read_bytes
-from mesosctl.inventory.yaml_text import flow
+from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 from mesosctl.runtime.agent.containerizer.isolation import make_isolators
@@ -24,10 +24,10 @@ from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.protocol.basics import Parameter
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 from mesosctl.tasks.marathon import configuration as marathon
-from mesosctl.tasks.marathon.flags import marathon_flags
+from mesosctl.tasks.marathon.flags import build_marathon_flags
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 
-INITIAL = initial("c", targets(["10.0.0.1"]))
+INITIAL = generate_inventory("c", parse_given_hosts(["10.0.0.1"]))
 PLAIN = "name: c\nhosts: {h1: {address: 10.0.0.1, roles: [zookeeper, master, marathon, agent], zookeeper_id: 1}}\n"
 AGENT = {"enforce_container_mem": "true", "task_log_size": "10MB", "task_log_files": "5", "image_retention": "7days"}
 MARATHON = {
@@ -50,18 +50,18 @@ def warnings_of(text: str) -> list[str]:
 def effective(text: str) -> dict[str, EffectiveSetting]:
     loaded = read_bytes(text.encode(), Path("inventory.yaml"))
     assert loaded.cluster is not None, loaded.errors
-    return {setting.key: setting for setting in effective_settings(loaded.cluster, loaded.lines)}
+    return {setting.key: setting for setting in list_effective_settings(loaded.cluster, loaded.lines)}
 
 
 def suggestion(text: str) -> Problem:
-    (result,) = (each for each in findings(cluster_of(text), {}, {}) if each.id == "defaults")
+    (result,) = (each for each in run_all_checks(cluster_of(text), {}, {}) if each.id == "defaults")
     return result
 
 
 def test_init_sets_the_flags_of_agents_and_marathon() -> None:
     cluster = cluster_of(INITIAL)
     assert agent_flags(cluster, cluster.hosts[0]).items() >= AGENT.items()
-    assert marathon_flags(cluster, cluster.hosts[0]).items() >= MARATHON.items()
+    assert build_marathon_flags(cluster, cluster.hosts[0]).items() >= MARATHON.items()
     assert AGENT.keys() <= AgentFlags.declarations().keys()
     assert suggestion(INITIAL).severity == "ok"
 
@@ -69,7 +69,7 @@ def test_init_sets_the_flags_of_agents_and_marathon() -> None:
 def test_an_existing_inventory_keeps_its_flags_and_check_suggests_the_edition() -> None:
     cluster = cluster_of(PLAIN)
     assert not AGENT.keys() & agent_flags(cluster, cluster.hosts[0]).keys()
-    assert not MARATHON.keys() & marathon_flags(cluster, cluster.hosts[0]).keys()
+    assert not MARATHON.keys() & build_marathon_flags(cluster, cluster.hosts[0]).keys()
     result = suggestion(PLAIN + "tasks: {log_size: 0B}\n")
     assert result.severity == "warning"
     assert result.fix.startswith("run mesosctl secure, then add `defaults: 2`")
@@ -87,7 +87,7 @@ def test_an_existing_inventory_keeps_its_flags_and_check_suggests_the_edition() 
     ],
 )
 def test_a_default_is_what_writing_its_key_gives(number: int, default: Default) -> None:
-    written = flow(default.value)
+    written = format_flow(default.value)
     for key in reversed(default.path[1:]):
         written = f"{{{key}: {written}}}"
     plain = PLAIN.replace("agent]", "agent, ingress]")
@@ -99,7 +99,7 @@ def test_a_default_is_what_writing_its_key_gives(number: int, default: Default) 
 
 def all_flags(cluster: Cluster) -> set[str]:
     host = cluster.hosts[0]
-    return {*master_flags(cluster, host), *agent_flags(cluster, host), *marathon_flags(cluster, host)}
+    return {*master_flags(cluster, host), *agent_flags(cluster, host), *build_marathon_flags(cluster, host)}
 
 
 @pytest.mark.parametrize(
@@ -114,8 +114,8 @@ def test_the_second_edition_adds_only_flags_that_the_programs_have(distribution:
     first, second = (cluster_of(f"{PLAIN}distribution: {distribution}\ndefaults: {number}\n") for number in (1, 2))
 
     assert all_flags(first) ^ all_flags(second) == added
-    assert in_edition(first, 2).origins == second.origins
-    assert in_edition(in_edition(first, 2), 1) == first
+    assert apply_edition(first, 2).origins == second.origins
+    assert apply_edition(apply_edition(first, 2), 1) == first
 
 
 def test_apache_gets_no_flag_for_settings_that_it_lacks() -> None:
@@ -143,7 +143,7 @@ def test_keys_and_timers_of_the_inventory_win_over_the_second_edition() -> None:
 )
 def test_the_editions_features_are_only_for_the_bundled_marathon(present: str, own: str, has_features: bool) -> None:
     cluster = cluster_of(f"{PLAIN}distribution: preinstalled\ndefaults: 2\n{own}\n")
-    facts = replace(assumed("debian"), mesos=MesosFacts(present={"marathon": present}))
+    facts = replace(make_typical_facts("debian"), mesos=MesosFacts(present={"marathon": present}))
 
     start_script = marathon.resources(cluster, cluster.hosts[0], facts)[0]
     assert ("--enable_features" in start_script.content) is has_features
@@ -170,7 +170,7 @@ def test_explicit_keys_override_the_edition_one_by_one() -> None:
 
 @pytest.mark.parametrize("distribution", ["clusterd", "preinstalled", "{packages: [mesos]}"])
 def test_other_distributions_leave_out_what_they_lack_but_stay_secured(distribution: str) -> None:
-    text = initial("c", targets(["10.0.0.1"]), secure=True) + f"distribution: {distribution}\n"
+    text = generate_inventory("c", parse_given_hosts(["10.0.0.1"]), secure=True) + f"distribution: {distribution}\n"
     cluster = cluster_of(text)
     assert warnings_of(text) == []
     assert not AGENT.keys() & agent_flags(cluster, cluster.hosts[0]).keys()
@@ -208,7 +208,7 @@ def test_the_effective_settings_show_no_secret(monkeypatch: pytest.MonkeyPatch) 
         "marathon: {flags: {mesos_authentication_secret: env:SECRET, reporter_graphite: env:SECRET}}\n"
     )
     loaded = read_bytes(text.encode(), Path("inventory.yaml"))
-    shown = str(effective_settings(loaded.cluster, loaded.lines))
+    shown = str(list_effective_settings(loaded.cluster, loaded.lines))
     assert "env:SECRET" in shown
     for secret in ("sesame", loaded.cluster.vault.keystore, *loaded.cluster.vault.passwords.values()):
         assert secret not in shown

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import mesosctl
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.identity import IdentityFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import Interface, NetworkFacts
@@ -17,7 +17,7 @@ from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster
 from mesosctl.support.addresses import is_address
 
-BLANK = assumed("debian")
+BLANK = make_typical_facts("debian")
 
 
 @pytest.fixture(autouse=True)
@@ -82,7 +82,7 @@ def test_certificates_have_the_final_address_of_every_host_on_generated_sites():
 
         assert twice == once, seed
         for host in twice.hosts:
-            assert {host.address, host.ip} <= set(once.vault.certified(host.name).names), (seed, host.name)
+            assert {host.address, host.ip} <= set(once.vault.find_certificate(host.name).names), (seed, host.name)
 
 
 def test_a_host_with_one_card_decides_the_network_of_the_hosts_with_two():
@@ -95,7 +95,7 @@ def test_a_host_with_one_card_decides_the_network_of_the_hosts_with_two():
     cluster = resolve_cluster(declare(["alias1"], ["alias2", "alias3"]), facts)
 
     assert [host.address for host in cluster.hosts] == ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
-    assert all(host.address in cluster.vault.certified(host.name).names for host in cluster.hosts)
+    assert all(host.address in cluster.vault.find_certificate(host.name).names for host in cluster.hosts)
 
 
 def test_only_hosts_that_the_inventory_lacks_become_members_through_the_masters_configuration():

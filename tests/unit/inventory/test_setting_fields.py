@@ -24,7 +24,7 @@ class Relay:
 
 def read_relay(text):
     reader = SettingsReader(Path())
-    value = Section(Relay).read(parse_yaml(text, reader.malformed), ("relay",), reader)
+    value = Section(Relay).read(parse_yaml(text, reader.report_invalid_yaml), ("relay",), reader)
     return value, [finding.message for finding in reader.findings]
 
 

@@ -22,7 +22,7 @@ from mesosctl.cli.setup import takeover as takeover_command
 from mesosctl.engine.scripts import TELL
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inventory.initial import targets
+from mesosctl.inventory.initial import parse_given_hosts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.resources.program import assemble
 from mesosctl.takeover import cluster, inventory, survey
@@ -68,14 +68,14 @@ def lay_out(recording: str, root: Path, hostname: str, address: str) -> None:
 def surveyed(kind: str, host: str, root: Path) -> survey.Survey:
     """What the program for hosts says of a recorded one."""
     lay_out((CASES / kind / f"{host}.txt").read_text(), root, host, KINDS[kind][host])
-    program = assemble([TELL, survey.program(str(root))], nonce="n", write=False)
+    program = assemble([TELL, survey.make_survey_script(str(root))], nonce="n", write=False)
     done = subprocess.run(["sh", "-s"], input=program, capture_output=True, text=True, check=True)
     answer = PrintedValues("n")
     for line in done.stdout.splitlines():
-        answer.line(line)
+        answer.add_line(line)
     assert answer.complete
     assert not done.stderr
-    found = survey.read(answer)
+    found = survey.parse_survey(answer)
     # the files belong to whoever runs the tests
     processes = tuple(replace(process, user="zookeeper") for process in found.processes)
     configured = found.zookeeper and replace(found.zookeeper, owner="zookeeper")
@@ -86,10 +86,10 @@ def described(kind: str, folder: Path, names: tuple[str, ...] = ()) -> tuple[Dra
     chosen = names or tuple(KINDS[kind])
     read = [
         cluster.Read(target, False, surveyed(kind, host, folder / host))
-        for host, target in zip(chosen, targets([KINDS[kind][host] for host in chosen]), strict=True)
+        for host, target in zip(chosen, parse_given_hosts([KINDS[kind][host] for host in chosen]), strict=True)
     ]
-    draft, others = cluster.describe(read, None)
-    return draft, others, inventory.text(draft, others, folder / "inventory.yaml")
+    draft, others = cluster.draft_inventory(read, None)
+    return draft, others, inventory.format_draft(draft, others, folder / "inventory.yaml")
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -113,7 +113,7 @@ def test_secrets_are_references(tmp_path: Path) -> None:
 def test_secrets_that_differ_are_not_shown() -> None:
     draft = Draft()
     found = {"m1": {"zk": "zk://a:one-s3cret@z/mesos", "credentials": "x"}, "m2": {"zk": "zk://a:two-s3cret@z/mesos"}}
-    draft.agree(found, "mesos-master")
+    draft.choose_common_settings(found, "mesos-master")
     assert [remark.where for remark in draft.remarks] == ["m2", "m2"]
     assert "s3cret" not in repr(draft.remarks)
 
@@ -132,9 +132,9 @@ def test_hosts_that_were_not_given_are_found(tmp_path: Path) -> None:
 def test_an_agent_that_advertises_loopback_is_the_masters_own(tmp_path: Path) -> None:
     """Debian's installer makes a host's name resolve to 127.0.1.1."""
     found = replace(surveyed("guide", "h2", tmp_path), agents={"127.0.1.1": "h2.corp.example"})
-    [target] = targets([KINDS["guide"]["h2"]])
+    [target] = parse_given_hosts([KINDS["guide"]["h2"]])
 
-    draft, others = cluster.describe([cluster.Read(target, False, found)], None)
+    draft, others = cluster.draft_inventory([cluster.Read(target, False, found)], None)
 
     assert [other.address for other in others] == ["172.30.1.11", "172.30.1.13"]
     assert draft.hosts["h2.corp.example"]["address"] == target.address
@@ -144,15 +144,15 @@ def test_an_agent_that_advertises_loopback_is_the_masters_own(tmp_path: Path) ->
 def test_the_given_key_is_written(tmp_path: Path) -> None:
     (key := tmp_path / "key").touch()
     host, address = next(iter(KINDS["guide"].items()))
-    read = cluster.Read(targets([address])[0], False, surveyed("guide", host, tmp_path / host))
-    text = inventory.text(*cluster.describe([read], None, key), tmp_path / "inventory.yaml")
+    read = cluster.Read(parse_given_hosts([address])[0], False, surveyed("guide", host, tmp_path / host))
+    text = inventory.format_draft(*cluster.draft_inventory([read], None, key), tmp_path / "inventory.yaml")
     assert yaml.safe_load(text)["ssh"]["key"] == str(key)
 
 
 def test_hosts_without_a_cluster_are_no_cluster(tmp_path: Path) -> None:
-    read = cluster.Read(targets(["192.0.2.1"])[0], False, survey.Survey(hostname="web"))
+    read = cluster.Read(parse_given_hosts(["192.0.2.1"])[0], False, survey.Survey(hostname="web"))
     with pytest.raises(MesosctlError, match="no ZooKeeper, Mesos or Marathon"):
-        cluster.describe([read], None)
+        cluster.draft_inventory([read], None)
 
 
 def test_the_hosts_may_be_given_as_a_range(tmp_path, monkeypatch, capsys):

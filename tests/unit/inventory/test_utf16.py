@@ -5,7 +5,7 @@ import pytest
 from mesosctl.definitions import files as definition
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory
-from mesosctl.settings.references import secret
+from mesosctl.settings.references import read_secret_reference
 from mesosctl.support.text import read_text
 from tests.unit.cli.command_line import INVENTORY
 
@@ -28,7 +28,7 @@ def test_a_certificate_in_utf16_is_read(saved):
 
 
 def test_a_password_file_in_utf16_is_read(saved):
-    assert secret(f"file:{saved('password', 'sésame')}").reveal() == "sésame"
+    assert read_secret_reference(f"file:{saved('password', 'sésame')}").reveal() == "sésame"
     path = saved("i.yaml", INVENTORY + "ssh: {password: 'file:password'}\n")
     assert load_inventory(path).hosts[0].ssh.password.reveal() == "sésame"
 

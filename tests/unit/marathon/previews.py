@@ -8,7 +8,7 @@ from mesosctl.shared.marathon_model import Setup
 from mesosctl.shared.marathon_model.answers.verdict import Change, Verdict
 from mesosctl.shared.marathon_model.consequences import ClusterServices
 from mesosctl.shared.marathon_model.ingress import IngressFacts
-from mesosctl.shared.marathon_model.preview import preview
+from mesosctl.shared.marathon_model.preview import preview_change
 
 Json = dict[str, Any]
 INGRESS = IngressFacts(has_https=True, service_ports=((10000, 19999),), is_reported=True)
@@ -26,4 +26,4 @@ def web(container: Json | None = None, **fields: object) -> Json:
 
 def previewed(definition: Json, *stored: Json, services: ClusterServices = SERVICES) -> Verdict:
     change = Change(pods=(definition,)) if "containers" in definition else Change(apps=(definition,))
-    return preview(change, stored, Setup(secrets=True), services)
+    return preview_change(change, stored, Setup(secrets=True), services)

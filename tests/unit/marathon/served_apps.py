@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
-from mesosctl.shared.marathon_model.answers.release import release_failure
+from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from mesosctl.shared.marathon_model.answers.serving import IngressReport, RouteFault, route_key
 from tests.unit.marathon_core import World
 
@@ -64,7 +64,7 @@ class Cluster(World):
 
     @property
     def failure(self) -> str:
-        failed = release_failure(self.diagnosis.symptoms or ())
+        failed = find_release_failure(self.diagnosis.symptoms or ())
         return failed.message if failed else ""
 
     def refusals(self) -> list[RouteFault]:

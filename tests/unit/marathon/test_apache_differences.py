@@ -14,7 +14,7 @@ from mesosctl.shared.marathon_model.answers.verdict import Change
 from mesosctl.shared.marathon_model.apache_mesos import DIFFERENCES, Effect
 from mesosctl.shared.marathon_model.consequences import ClusterServices
 from mesosctl.shared.marathon_model.mistakes.notice import Notice
-from mesosctl.shared.marathon_model.preview import preview
+from mesosctl.shared.marathon_model.preview import preview_change
 from tests.unit.expected_files import assert_same
 from tests.unit.marathon.diagnoses import crash, launch
 from tests.unit.marathon_core import World
@@ -34,7 +34,7 @@ IN_A_MOVE = {
 
 def verdict(definition, stored=()):
     change = Change(pods=(definition,)) if "containers" in definition else Change(apps=(definition,))
-    return preview(change, stored, Setup(apache_mesos=True, secrets=True), ClusterServices(apache_mesos=True))
+    return preview_change(change, stored, Setup(apache_mesos=True, secrets=True), ClusterServices(apache_mesos=True))
 
 
 def codes(findings):

@@ -11,12 +11,12 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.operations.dependents.listing import Listing
-from mesosctl.operations.upgrade.new_fields import casualties
+from mesosctl.operations.upgrade.new_fields import find_casualties
 from mesosctl.runtime.coordination.registry import MemoryStorage
 from mesosctl.runtime.marathon.store.writer import Writer
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import Setup, ValidationError
-from mesosctl.shared.marathon_model.job import job_app
+from mesosctl.shared.marathon_model.job import make_job_app
 from mesosctl.shared.marathon_model.job_admission import admit_job
 from tests.unit import app_server
 from tests.unit.cli.command_line import run as cli
@@ -138,7 +138,7 @@ def test_every_field_of_the_task_reaches_the_app() -> None:
         placement={"constraints": [{"attribute": "rack", "operator": "EQ", "value": "a"}]},
         taskKillGracePeriodSeconds=7,
     )
-    app = job_app(admit_job(raw | {"dependencies": [], "_comment": "x"}, Setup(network_name="inner")))
+    app = make_job_app(admit_job(raw | {"dependencies": [], "_comment": "x"}, Setup(network_name="inner")))
     assert app.container is not None
     assert app.container.docker is not None
     assert (app.id, app.user, app.ports, app.taskKillGracePeriodSeconds) == ("/shop/dump", "nobody", (), 7)
@@ -202,5 +202,5 @@ def test_marathon_without_jobs_is_named_as_such(words: str) -> None:
 
 
 def test_rollback_names_the_jobs_that_would_stop() -> None:
-    (loss,) = casualties(Listing(jobs=[job()]), ["jobs"], keeps_names=False)
+    (loss,) = find_casualties(Listing(jobs=[job()]), ["jobs"], keeps_names=False)
     assert str(loss).startswith("shop.dump: the previous version cannot run jobs")

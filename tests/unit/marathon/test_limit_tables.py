@@ -20,7 +20,7 @@ from mesosctl.shared.limits import InputLimit, LimitUnit, ServerLimits, parse_li
 from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, App, Group, Pod, parse_app, put, with_instances
 from mesosctl.shared.marathon_model.field_table import LIMIT_TABLES, MARATHON_LIMITS
 from mesosctl.shared.marathon_model.job import JobSpec
-from mesosctl.shared.marathon_model.validation_limits import excess
+from mesosctl.shared.marathon_model.validation_limits import find_excess
 from mesosctl.shared.master_limits import MASTER_LIMITS
 from tests import at_limits
 from tests.calls import calls
@@ -75,15 +75,17 @@ def test_a_group_has_limits_for_its_own_fields() -> None:
 @pytest.mark.parametrize("name", at_limits.APP_FIELDS)
 def test_an_app_is_refused_only_beyond_a_limit(name: str) -> None:
     beyond = DEFAULTS[name] + (8192 if name == "definition_size" else 1)
-    assert excess(parse_app(at_limits.app_at(name, DEFAULTS[name])), ServerLimits()) == []
-    (violation,) = excess(parse_app(at_limits.app_at(name, beyond)), ServerLimits())
+    assert find_excess(parse_app(at_limits.app_at(name, DEFAULTS[name])), ServerLimits()) == []
+    (violation,) = find_excess(parse_app(at_limits.app_at(name, beyond)), ServerLimits())
     assert f"the limit '{name}' is {DEFAULTS[name]}" in violation.message
 
 
 def test_a_stored_app_over_a_limit_can_shrink_but_not_grow() -> None:
     stored = parse_app({**at_limits.app_at("ports", 300), "instances": 20_000})
-    assert excess(with_instances(stored, 15_000), ServerLimits(), stored) == []
-    assert [wrong.path for wrong in excess(with_instances(stored, 20_001), ServerLimits(), stored)] == ["/instances"]
+    assert find_excess(with_instances(stored, 15_000), ServerLimits(), stored) == []
+    assert [wrong.path for wrong in find_excess(with_instances(stored, 20_001), ServerLimits(), stored)] == [
+        "/instances"
+    ]
 
 
 @api_test
@@ -178,7 +180,7 @@ def test_a_definition_with_too_many_regular_expressions_is_refused_before_they_a
     constraints = [["hostname", "LIKE", f"{number}{'(b|c)' * 800}"] for number in range(32)]
     volume = {"containerPath": "data", "mode": "RW", "persistent": {"size": 1, "constraints": constraints}}
     for fields in ({"constraints": constraints}, {"container": {"type": "MESOS", "volumes": [volume]}}):
-        (violation,) = excess(parse_app({**at_limits.APP, **fields}), ServerLimits())
+        (violation,) = find_excess(parse_app({**at_limits.APP, **fields}), ServerLimits())
         assert "the limit 'total_patterns'" in violation.message
 
 

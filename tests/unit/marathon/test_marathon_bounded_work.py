@@ -18,7 +18,7 @@ from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.marathon.fair_share import FairShare
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.shared.limits import ServerLimits
-from mesosctl.shared.marathon_model import Group, Setup, ValidationError, parse_app, put, versioned
+from mesosctl.shared.marathon_model import Group, Setup, ValidationError, parse_app, put, stamp_versions
 from mesosctl.shared.marathon_model.job_admission import admit_job
 from tests import at_limits
 from tests.at_limits import APP
@@ -33,7 +33,7 @@ def with_stored(raw: dict[str, Any], **limits: int) -> World:
     """A Marathon that finds this app in its store, beside an ordinary one."""
     root = put(put(Group(), parse_app(raw)), parse_app(OTHER))
     options = Options(role="r", principal="p", limits=ServerLimits(tuple(limits.items())))
-    world = World(options, snapshot=Snapshot(versioned(Group(), root, "2020-01-01T00:00:00.000Z")))
+    world = World(options, snapshot=Snapshot(stamp_versions(Group(), root, "2020-01-01T00:00:00.000Z")))
     world.clock.advance(0)
     return world
 

@@ -13,9 +13,9 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import URL, Address, Label, Labels
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import HOST_SHUTDOWN
-from mesosctl.shared.marathon_model import version_text
+from mesosctl.shared.marathon_model import format_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
-from mesosctl.shared.marathon_model.answers.release import PATIENCE, release_failure
+from mesosctl.shared.marathon_model.answers.release import PATIENCE, find_release_failure
 from tests.unit.marathon import pods
 from tests.unit.marathon.diagnoses import APP, CHECK, crash, crash_loop, diagnosis, launch, told
 from tests.unit.marathon.residents import Site, database
@@ -111,7 +111,7 @@ def test_ends_of_different_kinds_still_fail_a_release() -> None:
     world = crashed_and_then_unhealthy()
     world.clock.advance(12)
     crash(world, launch(world))
-    assert release_failure(diagnosis(world).symptoms)
+    assert find_release_failure(diagnosis(world).symptoms)
 
 
 def test_a_new_definition_does_not_inherit_crashes() -> None:
@@ -132,14 +132,14 @@ def test_three_launches_that_an_agent_drops_fail_the_release(state: TaskState) -
     world = World()
     world.put(APP)
     for _ in range(3):
-        assert not release_failure(diagnosis(world).symptoms)
+        assert not find_release_failure(diagnosis(world).symptoms)
         (task,) = world.offer()
         world.status(task.task_id.value, state, source=TaskStatus.Source.SOURCE_AGENT, message="No such user 'shop'")
         world.clock.advance(12)
     assert told(world)[:2] == ("failing", "launch")
     assert "failed to launch 3 times" in told(world)[2]
     assert "No such user 'shop'" in told(world)[2]
-    assert release_failure(diagnosis(world).symptoms)
+    assert find_release_failure(diagnosis(world).symptoms)
 
 
 def test_a_launch_that_the_master_drops_is_not_a_crash() -> None:
@@ -278,7 +278,7 @@ def test_a_release_is_stuck_after_three_crashes_in_a_row() -> None:
 
 
 def failure(world: World, **options: Any) -> str:
-    failed = release_failure(diagnosis(world).symptoms or (), **options)
+    failed = find_release_failure(diagnosis(world).symptoms or (), **options)
     return failed.message if failed else ""
 
 
@@ -332,7 +332,7 @@ def test_a_restart_after_three_crashes_is_judged_by_its_own_instances() -> None:
 def test_crashes_before_a_release_count_only_if_they_continue() -> None:
     world = crash_loop(3)
     world.clock.advance(12)
-    since = version_text(world.clock.now())
+    since = format_version(world.clock.now())
     assert not failure(world, since=since)
     crash(world, launch(world))
     assert failure(world, since=since)

@@ -8,7 +8,14 @@ import pytest
 
 from mesosctl.runtime.marathon.core.deployments import plan
 from mesosctl.runtime.marathon.core.structs import Deployment
-from mesosctl.shared.marathon_model import Group, ValidationError, apps, next_version, parse_group, versioned
+from mesosctl.shared.marathon_model import (
+    Group,
+    ValidationError,
+    collect_apps,
+    next_version,
+    parse_group,
+    stamp_versions,
+)
 from tests.unit.marathon_core import World
 
 V1, V2 = "2026-01-01T00:00:00.000Z", "2026-01-02T00:00:00.000Z"
@@ -52,17 +59,17 @@ A, B = {"id": "a"}, {"id": "b"}
     ],
 )
 def test_steps(before: list[dict[str, Any]], after: list[dict[str, Any]], steps: str) -> None:
-    old = versioned(EMPTY, tree(*before), V1)
-    new = versioned(old, tree(*after), V2)
+    old = stamp_versions(EMPTY, tree(*before), V1)
+    new = stamp_versions(old, tree(*after), V2)
     assert shown(plan("id", old, new, V2)) == steps
 
 
 def test_versions_are_those_of_the_change() -> None:
-    one = versioned(EMPTY, tree(A, groups=[{"id": "g", "apps": [{"id": "c", "cmd": "x"}]}]), V1)
-    two = versioned(one, tree({**A, "cmd": "y"}, groups=[{"id": "g", "apps": [{"id": "c", "cmd": "x"}]}]), V2)
+    one = stamp_versions(EMPTY, tree(A, groups=[{"id": "g", "apps": [{"id": "c", "cmd": "x"}]}]), V1)
+    two = stamp_versions(one, tree({**A, "cmd": "y"}, groups=[{"id": "g", "apps": [{"id": "c", "cmd": "x"}]}]), V2)
     assert (two.version, two.groups["/g"].version) == (V2, V1)
-    assert {id: app.version for id, app in apps(two).items()} == {"/a": V2, "/g/c": V1}
-    assert versioned(two, two, "2026-01-03T00:00:00.000Z") is two
+    assert {id: app.version for id, app in collect_apps(two).items()} == {"/a": V2, "/g/c": V1}
+    assert stamp_versions(two, two, "2026-01-03T00:00:00.000Z") is two
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from mesosctl.runtime.marathon.core.effects import ProbeResult
-from mesosctl.shared.marathon_model import apps, config_version
+from mesosctl.shared.marathon_model import collect_apps, config_version
 from tests.unit.marathon.simulation import CHECK, RUNNING, STEPS, Cluster
 
 
@@ -99,4 +99,4 @@ def test_no_upgrade_takes_more_than_it_may(seed: int) -> None:
     assert not cluster.world.marathon.deployments
     assert {i.task_id for i in running} == set(cluster.tasks)
     assert len(running) == cluster.count
-    assert {config_version(i.app) for i in running} == {config_version(apps(cluster.store.root)["/web"])}
+    assert {config_version(i.app) for i in running} == {config_version(collect_apps(cluster.store.root)["/web"])}

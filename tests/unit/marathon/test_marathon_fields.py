@@ -17,11 +17,11 @@ from mesosctl.shared.marathon_model import (
     ValidationError,
     admit,
     app_json,
+    find_refused_fields,
+    find_unknown_fields,
     parse_app,
     parse_pod,
     pod_json,
-    refusals,
-    unknown_fields,
 )
 from mesosctl.shared.marathon_model.field_table import TABLES, Ignored, Implemented, OwnRole, ReadOnly, RefusedField
 from tests.unit.expected_files import assert_same
@@ -80,7 +80,7 @@ def test_every_implemented_field_is_shown_as_it_was_sent(kind: str) -> None:
         assert pairs, path
         for sent, expected in pairs:
             raw = with_field(kind, path, sent)
-            assert (refusals(kind, raw, Setup()), list(unknown_fields(kind, raw))) == ([], []), path
+            assert (find_refused_fields(kind, raw, Setup()), list(find_unknown_fields(kind, raw))) == ([], []), path
             shown = app_json(parse_app(raw)) if kind == "app" else pod_json(parse_pod(raw))
             if (path, sent) != ("healthChecks.ipProtocol", "IPv4"):  # Marathon 1.5 does not show this default
                 assert value_at(shown, TABLES[kind][path].becomes or path) == expected, path
@@ -101,11 +101,11 @@ def refused_paths(kind: str, raw: dict[str, Any], *more: Any) -> list[str]:
 
 @pytest.mark.parametrize(("kind", "path"), entries(RefusedField))
 def test_a_refused_field_is_named_unless_it_is_empty(kind: str, path: str) -> None:
-    (violation,) = refusals(kind, with_field(kind, path, {"any": "thing"}), Setup())
+    (violation,) = find_refused_fields(kind, with_field(kind, path, {"any": "thing"}), Setup())
     assert violation.path.replace("(0)", "").replace("(*)", "/*") == "/" + path.replace(".", "/")
     assert "; " in violation.message, "it says what to do instead"
     for empty in (None, False, [], {}, {"seccomp": {"unconfined": False}}):
-        assert refusals(kind, with_field(kind, path, empty), Setup()) == []
+        assert find_refused_fields(kind, with_field(kind, path, empty), Setup()) == []
 
 
 @pytest.mark.parametrize("kind", ["app", "pod"])

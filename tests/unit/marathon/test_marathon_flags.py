@@ -11,7 +11,7 @@ import pytest
 from mesosctl.runtime.flags.base import FlagError, format_usage, load
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.marathon.options import make_core_options, make_framework_info
-from mesosctl.settings.flag_values import marathon_flags
+from mesosctl.settings.flag_values import load_marathon_flags
 
 MASTER = ["--master", "zk://zk1:2181/mesos"]
 
@@ -108,7 +108,7 @@ def test_the_inventory_knows_the_flags() -> None:
     """What it does not know, it refuses: Marathon would not start."""
     declared = MarathonFlags.declarations() | MarathonFlags.accepted_declarations()
     switches = {f"disable_{name}" for name, each in declared.items() if each.kind.is_switch}
-    assert marathon_flags() == declared.keys() | switches
+    assert load_marathon_flags() == declared.keys() | switches
 
 
 def test_flags_without_effect_are_reported() -> None:
@@ -124,7 +124,7 @@ def test_flags_without_effect_are_reported() -> None:
 def test_every_flag_of_the_last_release_is_implemented_or_has_a_reason() -> None:
     upstream = (Path(__file__).parents[2] / "data/marathon-names/flags.txt").read_text().split()
     assert len(upstream) > 130
-    assert set(upstream) - marathon_flags() == set()
+    assert set(upstream) - load_marathon_flags() == set()
     assert all(ignored.reason for ignored in MarathonFlags.ACCEPTED.values())
 
 

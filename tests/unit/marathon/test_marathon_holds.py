@@ -11,7 +11,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, Hold, Instance
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import CHECK_STARTS_EARLY, label_value
-from mesosctl.shared.marathon_model.answers.release import release_failure
+from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident
 from tests.unit.marathon.residents import Site, database, deployed, next_leader, running, volume_of
 from tests.unit.marathon_api import Api, api_test
@@ -228,10 +228,10 @@ def test_a_release_waits_for_a_copy_however_long_that_takes() -> None:
     site.put({"id": "/db", "cmd": "run better"})
     site.clock.advance(500)
     app = site.marathon.apps["/db"]
-    assert release_failure(site.marathon.diagnose(app).symptoms) is None
+    assert find_release_failure(site.marathon.diagnose(app).symptoms) is None
     site.marathon.residents.release(only(site))
     site.clock.advance(6)
-    assert release_failure(site.marathon.diagnose(app).symptoms) is None
+    assert find_release_failure(site.marathon.diagnose(app).symptoms) is None
     settle(site)
     assert running(site).app.cmd == "run better"
 

@@ -14,7 +14,7 @@ from yarl import URL
 from mesosctl.runtime.marathon import event_bus
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES
-from mesosctl.shared.marathon_model import admission, validate
+from mesosctl.shared.marathon_model import admission, validate_app
 from tests.calls import calls
 from tests.unit.marathon.samples import CHANGES
 from tests.unit.marathon_api import Api, api_test, serving
@@ -86,9 +86,9 @@ def test_many_apps_are_validated_outside_the_event_loop(monkeypatch: pytest.Monk
 
     def noted(*arguments: Any, **more: Any) -> list[Any]:
         threads.add(threading.current_thread())
-        return validate(*arguments, **more)
+        return validate_app(*arguments, **more)
 
-    monkeypatch.setattr(admission, "validate", noted)
+    monkeypatch.setattr(admission, "validate_app", noted)
 
     async def check(api: Api) -> None:
         many = [{"id": f"app-{number}", "cmd": "x" * 100, "instances": 0} for number in range(200)]

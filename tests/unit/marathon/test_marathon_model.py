@@ -30,7 +30,7 @@ from mesosctl.shared.marathon_model import (
     pod_json,
     update_app,
     update_group,
-    validate,
+    validate_app,
     validate_group,
 )
 
@@ -55,7 +55,7 @@ def differing(app: Json) -> Json:
 @pytest.mark.parametrize("case", cases("apps"))
 def test_an_app_is_normalized_and_reads_back(case: Json) -> None:
     app = parse_app(case["input"], network_name=case.get("network_name"))
-    assert validate(app, features=case.get("features", ())) == []
+    assert validate_app(app, features=case.get("features", ())) == []
     assert differing(app_json(app)) == case["expected"]
     again = parse_app(app_json(app))
     assert again == app
@@ -114,7 +114,7 @@ def updated(case: Json) -> Json:
         new = update_app(old, case["update"], partial=case.get("partial", True))
     except (InvalidJson, ValidationError) as error:
         return {"refused": error.body()}
-    if wrong := validate(new):
+    if wrong := validate_app(new):
         return {"refused": ValidationError(*wrong).body()}
     before, after = app_json(old), app_json(new)
     names = dict.fromkeys([*before, *after])

@@ -10,7 +10,7 @@ from mesosctl.runtime.marathon.core.symptoms import LISTEN_SECONDS
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model.answers.release import PATIENCE
 from mesosctl.shared.marathon_model.answers.serving import RouteFault
-from mesosctl.shared.marathon_model.answers.task_output import own_lines
+from mesosctl.shared.marathon_model.answers.task_output import strip_executor_lines
 from tests.unit.marathon.served_apps import SHOP, Cluster, web
 from tests.unit.marathon_api import Api, api_test
 
@@ -203,7 +203,7 @@ async def test_a_malformed_report_is_refused(api: Api) -> None:
 
 def test_the_executor_s_lines_are_not_the_task_s() -> None:
     lines = ["starting", "", "mesos-executor: A check had no result", "FATAL: no databasemesos-executor: Exited"]
-    assert own_lines(lines) == ["starting", "", "FATAL: no database"]
+    assert strip_executor_lines(lines) == ["starting", "", "FATAL: no database"]
 
 
 def test_routine_lines_of_apache_s_executors_do_not_hide_the_task_s() -> None:
@@ -214,4 +214,4 @@ def test_routine_lines_of_apache_s_executors_do_not_hide_the_task_s() -> None:
         "I1228 02:45:26.072435  9933 executor.cpp:754] Container exited with status 1",
     ]
     kept = ["I1228 02:45:26.000000     7 tablet.cpp:12] Opening", "E1228 02:45:26.000000  9933 executor.cpp:1] Failed"]
-    assert own_lines([*routine, *kept, f"boom{routine[-1]}"]) == [*kept, "boom"]
+    assert strip_executor_lines([*routine, *kept, f"boom{routine[-1]}"]) == [*kept, "boom"]

@@ -20,8 +20,9 @@ from mesosctl.shared.marathon_model import (
     PodContainer,
     ValidationError,
     app_json,
-    apps,
     assign_service_ports,
+    collect_apps,
+    collect_pods,
     config_version,
     dependency_order,
     find_app,
@@ -33,12 +34,11 @@ from mesosctl.shared.marathon_model import (
     parse_app,
     parse_group,
     parse_pod,
-    pods,
     put,
     remove,
     update_app,
     update_group,
-    validate,
+    validate_app,
     validate_group,
     validate_pod,
 )
@@ -60,14 +60,14 @@ replace = msgspec.structs.replace
 
 def test_put_makes_groups_and_remove_leaves_them() -> None:
     root = put(put(Group(), App("/a/b/c", cmd="x")), App("/a/d", cmd="y"))
-    assert sorted(apps(root)) == ["/a/b/c", "/a/d"]
+    assert sorted(collect_apps(root)) == ["/a/b/c", "/a/d"]
     assert find_app(root, "/a/b/c") == App("/a/b/c", cmd="x")
     assert find_app(root, "/a/b") is None
     without = remove(root, "/a/b/c")
-    assert sorted(apps(without)) == ["/a/d"]
+    assert sorted(collect_apps(without)) == ["/a/d"]
     assert find_group(without, "/a/b") == Group("/a/b")
     assert find_group(remove(root, "/a/b"), "/a/b") is None
-    assert apps(remove(root, "/")) == {}
+    assert collect_apps(remove(root, "/")) == {}
     assert remove(root, "/z/y") == root
 
 
@@ -81,7 +81,7 @@ def test_trees_share_what_is_not_touched() -> None:
 def test_pods_stand_in_the_tree_and_stay_when_a_group_is_updated() -> None:
     pod = Pod("/g/p", (PodContainer("c"),))
     root = update_group(put(Group(), pod), "/g", {"apps": [{"id": "a", "cmd": "x"}]})
-    assert pods(root) == {"/g/p": pod}
+    assert collect_pods(root) == {"/g/p": pod}
     assert find_pod(root, "/g/p") is pod
     assert validate_group(put(root, replace(pod, id="/g/a"))) != []
     assert find_pod(remove(root, "/g/p"), "/g/p") is None
@@ -233,7 +233,7 @@ APP = OLD | OLDER | NEW
 def test_what_is_accepted_reads_back_and_what_is_refused_says_where(raw: dict[str, Any]) -> None:
     try:
         app = parse_app(raw)
-        if wrong := validate(app):
+        if wrong := validate_app(app):
             raise ValidationError(*wrong)
     except (InvalidJson, ValidationError) as error:
         details = error.body()["details"]
@@ -263,7 +263,7 @@ def test_every_update_is_taken_or_refused(old: dict[str, Any], new: dict[str, An
 @given(st.dictionaries(st.sampled_from(sorted({*App.__struct_fields__, *Pod.__struct_fields__, "groups"})), VALUES))
 def test_nothing_but_a_refusal_comes_of_nonsense(raw: dict[str, Any]) -> None:
     for read in (
-        lambda: validate(parse_app({"id": "/a", **raw})),
+        lambda: validate_app(parse_app({"id": "/a", **raw})),
         lambda: validate_pod(parse_pod({"id": "/a", "containers": [{"name": "c"}], **raw})),
         lambda: validate_group(update_group(Group(), "/g", raw)),
     ):

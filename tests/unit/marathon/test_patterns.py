@@ -73,7 +73,7 @@ def test_an_expression_that_cannot_be_compiled_cheaply_is_refused_and_never_matc
 def test_a_slow_match_satisfies_neither_operator_and_is_paid_for_and_logged_once(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(patterns, "_costly", {})
+    monkeypatch.setattr(patterns, "_slow_outcomes", {})
     for _ in range(3):
         assert not allows(Constraint("name", "LIKE", SLOW), SLOW_TEXT, ())
         assert not allows(Constraint("name", "UNLIKE", SLOW), SLOW_TEXT, ())

@@ -6,7 +6,7 @@ import pytest
 
 from mesosctl.runtime.marathon.core.effects import ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS
-from mesosctl.shared.marathon_model.answers.release import release_failure
+from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from tests.unit.marathon_core import World
 
 REFUSED = ProbeResult(connected=False, refused=True)
@@ -45,15 +45,15 @@ class Site(World):
 @pytest.mark.parametrize("protocol", ["HTTP", "MESOS_HTTP"])
 def test_the_patience_begins_when_the_port_opens(protocol):
     site = Site(healthChecks=[{"protocol": protocol, "path": "/", "intervalSeconds": 5}])
-    assert not release_failure(site.diagnosis_after(100, REFUSED).symptoms)
-    assert not release_failure(site.diagnosis_after(10, BROKEN).symptoms)
-    assert release_failure(site.diagnosis_after(15, BROKEN).symptoms)
+    assert not find_release_failure(site.diagnosis_after(100, REFUSED).symptoms)
+    assert not find_release_failure(site.diagnosis_after(10, BROKEN).symptoms)
+    assert find_release_failure(site.diagnosis_after(15, BROKEN).symptoms)
 
 
 def test_a_port_that_never_opens_fails_after_the_grace_period():
     site = Site(healthChecks=[{"protocol": "MESOS_TCP", "intervalSeconds": 5}])
-    assert not release_failure(site.diagnosis_after(300, REFUSED).symptoms)
-    assert release_failure(site.diagnosis_after(21, REFUSED).symptoms)
+    assert not find_release_failure(site.diagnosis_after(300, REFUSED).symptoms)
+    assert find_release_failure(site.diagnosis_after(21, REFUSED).symptoms)
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ import io
 import msgspec
 import pytest
 
-from mesosctl.definitions.secret_values import checked_name, read_value
+from mesosctl.definitions.secret_values import read_value, validate_secret_name
 from mesosctl.errors import UsageError
 from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretLaunch, SecretStore, SecretUsers, classify_users
 from mesosctl.runtime.marathon.store import records
@@ -128,7 +128,7 @@ def test_what_an_editor_may_have_added_is_kept_and_named(given: bytes, stored: b
 
 def test_an_invisible_character_in_a_name_is_named() -> None:
     with pytest.raises(UsageError, match=r"U\+200B"):
-        checked_name("shop/\u200bpassword")
+        validate_secret_name("shop/\u200bpassword")
 
 
 def test_at_the_limit_a_secret_can_be_changed_but_not_added() -> None:

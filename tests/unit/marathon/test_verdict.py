@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from mesosctl.runtime.marathon.api.verdict import MOST_REQUESTS
-from mesosctl.shared.marathon_model import Setup, app_json, parse_app, run_specs, same_config
+from mesosctl.shared.marathon_model import Setup, app_json, collect_run_specs, parse_app, same_config
 from mesosctl.shared.marathon_model.answers.verdict import (
     PATH,
     Change,
@@ -22,9 +22,9 @@ from mesosctl.shared.marathon_model.answers.verdict import (
     VolumeChange,
 )
 from mesosctl.shared.marathon_model.consequences import ClusterServices
-from mesosctl.shared.marathon_model.edits import requests_of
+from mesosctl.shared.marathon_model.edits import split_into_requests
 from mesosctl.shared.marathon_model.ingress import IngressFacts
-from mesosctl.shared.marathon_model.preview import preview
+from mesosctl.shared.marathon_model.preview import preview_change
 from tests.unit.marathon.logins import Run, app, ask, flags, pod, run
 from tests.unit.marathon.previews import LABELS, SERVICES, Json, previewed, web
 from tests.unit.marathon_api import Api, serving
@@ -115,7 +115,7 @@ def test_a_probable_mistake_is_named_with_its_cure(definition: Json, code: str, 
     assert (mistake.code, mistake.id, mistake.field) == (code, definition["id"], field)
     assert advice in f"{mistake.message} {mistake.fix}"
     assert field in verdict.consequences[0].without_effect
-    assert not verdict.unaccepted((code,))
+    assert not verdict.list_unaccepted_mistakes((code,))
 
 
 @pytest.mark.parametrize(
@@ -221,7 +221,7 @@ def test_the_unknown_field_behind_a_refusal_is_named_too() -> None:
 
 def test_the_apps_in_a_group_are_judged_like_single_ones() -> None:
     def verdict(**fields: object) -> Verdict:
-        return preview(Change(groups=({"id": "/shop", "mem": 64, "apps": [app("a", **fields)]},)), [], Setup())
+        return preview_change(Change(groups=({"id": "/shop", "mem": 64, "apps": [app("a", **fields)]},)), [], Setup())
 
     assert [(mistake.id, mistake.field) for mistake in verdict(replicas=2).mistakes] == [
         ("/shop", "/mem"),
@@ -233,7 +233,9 @@ def test_the_apps_in_a_group_are_judged_like_single_ones() -> None:
 
 def test_apaches_marathon_decides_itself_what_it_refuses() -> None:
     external = {"containerPath": "/a", "mode": "RW", "external": {"name": "a"}}
-    verdict = preview(Change(apps=(web({"volumes": [external]}, replicas=2), labelled(HAPROXY_0_BALANCE="uri"))), [])
+    verdict = preview_change(
+        Change(apps=(web({"volumes": [external]}, replicas=2), labelled(HAPROXY_0_BALANCE="uri"))), []
+    )
     assert (verdict.refusals, [mistake.field for mistake in verdict.mistakes]) == ((), ["/replicas"])
 
 
@@ -251,7 +253,7 @@ def test_one_entry_with_an_absolute_path_is_a_mounted_volume() -> None:
 def test_consequences_list_what_is_gained_and_lost() -> None:
     port = {"containerPort": 80, "servicePort": 10007, "labels": VIP}
     stored = web({"portMappings": [port], "volumes": [DATA, mount("db-data")]}, instances=3)
-    (outcome,) = preview(Change(removals=("/shop",)), [stored], Setup(), SERVICES).consequences
+    (outcome,) = preview_change(Change(removals=("/shop",)), [stored], Setup(), SERVICES).consequences
     assert outcome == Consequences(
         id="/shop/web",
         kind="app",
@@ -364,7 +366,7 @@ _CHANGES = st.builds(
     jobs=_some(_JOBS, 2),
     partial=st.booleans(),
     force=st.booleans(),
-).filter(lambda change: any(requests_of(change)) or change.jobs)
+).filter(lambda change: any(split_into_requests(change)) or change.jobs)
 
 
 def _requests(api: Api, change: Change) -> Iterator[tuple[str, str, object]]:
@@ -424,7 +426,7 @@ def test_the_dry_run_and_the_real_run_agree(flags: tuple[str, ...], login: str, 
             status = await _real_run(api, login, change)
             assert status == (verdict.refusals[0].status if verdict.refusals else None)
             if status is None:
-                before, after = run_specs(root), marathon.specs
+                before, after = collect_run_specs(root), marathon.specs
                 foreseen = {outcome.id: outcome for outcome in verdict.consequences if outcome.kind != "job"}
                 for id in before.keys() | after.keys():
                     old, new = before.get(id), after.get(id)

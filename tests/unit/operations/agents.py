@@ -6,7 +6,7 @@ import msgspec
 
 from mesosctl.clients.answers import ShownSpec
 from mesosctl.clients.master import Agent
-from mesosctl.clients.state import states
+from mesosctl.clients.state import build_states
 from mesosctl.model import Host, Role
 from mesosctl.operations.patch.batches import Occupancy
 from mesosctl.shared.marathon_model.answers.status import AppAnswer
@@ -38,7 +38,7 @@ def app(id, places, *, volume_sizes=(), constraints=(), actions=(), **fields):
         "tasks": [{"id": f"{id}.{name}", "slaveId": name, "host": name, "state": "TASK_RUNNING"} for name in places],
         **fields,
     }
-    return replace(states([ShownSpec(msgspec.convert(definition, AppAnswer), definition)])[id], actions=actions)
+    return replace(build_states([ShownSpec(msgspec.convert(definition, AppAnswer), definition)])[id], actions=actions)
 
 
 def occupancy(*apps, free=None, **more):

@@ -43,11 +43,11 @@ def master():
 @pytest.fixture
 def hosts(cli, master, monkeypatch):
     monkeypatch.setattr(ClusterApis, "master", lambda apis: master)
-    monkeypatch.setattr(Drain, "_read", lambda _: {})
+    monkeypatch.setattr(Drain, "_fetch_workloads", lambda _: {})
     monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
-    monkeypatch.setattr(Drain, "_plan", lambda *_: Moves(master.agent(), (), ()))
+    monkeypatch.setattr(Drain, "_make_plan", lambda *_: Moves(master.agent(), (), ()))
     monkeypatch.setattr(replace, "scan", lambda *_: [])
-    monkeypatch.setattr(secure, "_give_data", Mock())
+    monkeypatch.setattr(secure, "_update_zookeeper_acls", Mock())
     monkeypatch.setattr("mesosctl.operations.upgrade.steps.refuse_upgrade", Mock())
     return FakeHosts(monkeypatch)
 
@@ -65,7 +65,7 @@ def prepare(line):
     """Give a rotation its passwords."""
     if "--rotate" in line:
         Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
-        vault.keep(cluster())
+        vault.store_vault(cluster())
 
 
 def control_machine():

@@ -10,7 +10,7 @@ import pytest
 from mesosctl.cli.setup import check
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.volumes import AgentReport, Task
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.access import users
 from mesosctl.operations.backup import volumes as volume_backup
@@ -56,11 +56,11 @@ def planned(operation, plan=None, *, is_answering=True):
 
 def upgraded_from(*lacks):
     former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], lacks=lacks)
-    return lambda workload, patch: patch.setattr(upgrade, "former", lambda run: former)
+    return lambda workload, patch: patch.setattr(upgrade, "gather_former_version", lambda run: former)
 
 
 def half_removed(workload, patch):
-    remove.departure_marker(load_inventory(Path("inventory.yaml")), "a9").touch()
+    remove.get_departure_marker(load_inventory(Path("inventory.yaml")), "a9").touch()
 
 
 def with_a_newer_app(workload, patch):
@@ -79,7 +79,7 @@ def refilling(app):
 
 def with_a_finding(workload, patch):
     finding = Problem("names", ("m1",), "unknown")
-    patch.setattr(check, "_look", lambda session: ([finding], {"m1": assumed("debian")}))
+    patch.setattr(check, "_run_checks", lambda session: ([finding], {"m1": make_typical_facts("debian")}))
 
 
 ROWS = (
@@ -102,7 +102,7 @@ ROWS = (
     Row("upgrade -y"),
     Row("upgrade --finalize -y", prepare=planned(forward.Finalize)),
     Row("rollback -y", "to 0.3.0", upgraded_from("limits", "serving", "ingress_policy", "moves")),
-    Row("rollback -y", "to 0.2.0", upgraded_from(*features.names())),
+    Row("rollback -y", "to 0.2.0", upgraded_from(*features.list_names())),
     Row("drain a1 -y"),
     Row(
         "undrain a1",

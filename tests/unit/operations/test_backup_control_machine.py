@@ -49,15 +49,15 @@ class Machine:
     def export(self) -> Contents:
         cluster = self.cluster
         contents = control_machine.collect(self.inventory, read(self.inventory), cluster)
-        control_machine.remember(contents)
+        control_machine.record_revisions(contents)
         return contents
 
     def take(self, contents: Contents, *accepted: str) -> list[str]:
         """Import, and return the names of the files that were written."""
         self._patch.setenv("MESOSCTL_STATE", str(self.folder / "state"))
-        found = list(control_machine.changes(contents, self.inventory, accepted))
+        found = list(control_machine.plan_import(contents, self.inventory, accepted))
         control_machine.apply(found, contents, self.inventory)
-        assert not list(control_machine.changes(contents, self.inventory)), "a second import changes nothing"
+        assert not list(control_machine.plan_import(contents, self.inventory)), "a second import changes nothing"
         return [change.path.name for change in found]
 
 
@@ -68,7 +68,7 @@ def anna(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
     (machine.inventory.parent / "secrets" / "proxy").write_text("hidden\n")
     (tmp_path / "anna" / "personal").write_text("her own key")
     machine.inventory.write_text(INVENTORY.replace("KEY", str(tmp_path / "anna" / "personal")))
-    keys.ensure(machine.cluster)
+    keys.ensure_keys(machine.cluster)
     machine.state.known_hosts.write_text("192.0.2.1 ssh-ed25519 AAAAone\n")
     machine.state.audit.write_text('{"run": "a", "time": "2026-01-01T00:00:00Z"}\n')
     return machine
@@ -131,11 +131,11 @@ def test_a_machine_keeps_its_own_key_but_none_that_was_replaced(anna: Machine, b
     exported = anna.export()
     bea.inventory.parent.mkdir(parents=True)
     bea.inventory.write_bytes(anna.inventory.read_bytes())
-    own = keys.ensure(bea.cluster).operator_public
+    own = keys.ensure_keys(bea.cluster).operator_public
     assert "id_ed25519" not in bea.take(exported)
     assert bea.cluster.keys.operator_public == own
-    keys.stage(anna.cluster)
-    keys.adopt(anna.cluster)
+    keys.stage_rotation(anna.cluster)
+    keys.adopt_staged_keys(anna.cluster)
     rotated = anna.cluster.keys.operator_public
     assert anna.take(exported) == []
     assert anna.cluster.keys.operator_public == rotated
@@ -153,14 +153,14 @@ def test_both_machines_name_a_tarball_that_is_left_out(anna: Machine, bea: Machi
     with anna.inventory.open("a") as file:
         file.write(f"zookeeper: {{tarball: {{location: zk.tar.gz, sha256: {'a' * 64}}}}}\n")
     contents = anna.export()
-    assert "zk.tar.gz" in list(control_machine.summary(contents, anna.inventory, read(anna.inventory)))[-1]
+    assert "zk.tar.gz" in list(control_machine.describe_export(contents, anna.inventory, read(anna.inventory)))[-1]
     bea.take(contents)
-    assert control_machine.absent(bea.inventory) == [bea.inventory.parent / "zk.tar.gz"]
+    assert control_machine.find_missing_files(bea.inventory) == [bea.inventory.parent / "zk.tar.gz"]
 
 
 def secure(machine: Machine) -> None:
     machine.inventory.write_text(machine.inventory.read_text() + "secure: true\n")
-    vault.keep(machine.cluster)
+    vault.store_vault(machine.cluster)
 
 
 def test_an_edit_that_is_undone_travels_too(anna: Machine, bea: Machine) -> None:
@@ -207,7 +207,7 @@ def test_later_steps_of_rotations_replace_earlier_ones_and_never_the_reverse(ann
     secure(anna)
     exports = [anna.export()]
     for _ in range(6):
-        vault.advance(anna.cluster)
+        vault.advance_rotation(anna.cluster)
         exports.append(anna.export())
     for one, other in permutations((0, 1, 2, 3, 6), 2):
         bea.state.secrets.unlink(missing_ok=True)
@@ -219,7 +219,7 @@ def test_later_steps_of_rotations_replace_earlier_ones_and_never_the_reverse(ann
 def test_a_damaged_list_of_users_does_not_let_an_older_vault_replace_a_newer_one(anna: Machine) -> None:
     secure(anna)
     older = anna.export()
-    vault.advance(anna.cluster)
+    vault.advance_rotation(anna.cluster)
     newer = anna.state.secrets.read_bytes()
     anna.state.users.write_text("{")
     assert "secrets.json" not in anna.take(older)
@@ -242,7 +242,7 @@ def test_an_import_does_not_run_beside_an_operation(anna: Machine) -> None:
     lock = LocalLock(anna.cluster, "run", "secure")
     with (
         pytest.raises(RefusedError, match="another mesosctl is working"),
-        control_machine.locked(anna.export(), anna.inventory),
+        control_machine.lock_control_state(anna.export(), anna.inventory),
     ):
         pass
     lock.release()
@@ -274,7 +274,9 @@ def test_a_personal_key_is_not_exported_under_any_name(anna, monkeypatch, named)
 
     contents = anna.export()
     assert list(contents.files) == ["secrets/proxy"]
-    assert list(control_machine.summary(contents, anna.inventory, read(anna.inventory)))[-1].endswith("are personal")
+    assert list(control_machine.describe_export(contents, anna.inventory, read(anna.inventory)))[-1].endswith(
+        "are personal"
+    )
 
 
 def test_a_key_that_a_link_in_the_ssh_folder_leads_to_is_personal(anna, monkeypatch):

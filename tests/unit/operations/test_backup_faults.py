@@ -19,7 +19,7 @@ from mesosctl.operations.context import ClusterWriter
 from mesosctl.operations.recovery import restore
 from mesosctl.operations.recovery.apps import refill
 from mesosctl.operations.storage import volume_reading, volume_users
-from mesosctl.operations.storage.volumes import measured_holdings
+from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems.accepted import Accepted
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState
@@ -91,8 +91,8 @@ class BackedUpCluster(MovingCluster):
     def restore(self, app_id):
         archive = read(FILE)
         (app,) = saved_apps.select(archive.data, archive.volumes, [app_id])
-        users = volume_users.VolumeUsers.ask(self.context, measured_holdings(self.context))
-        plan = refill.plan(app, app.definition, users, is_new=False)
+        users = volume_users.VolumeUsers.ask(self.context, measure_holdings(self.context))
+        plan = refill.plan_refill(app, app.definition, users, is_new=False)
         data = SavedData(archive.volumes, sealed.Streams(FILE, PASSPHRASE, len(archive.volumes)), "")
         refill.Refill(self.context, plan, data, renames=True).run()
 
@@ -154,7 +154,7 @@ def test_after_an_instance_that_does_not_come_back_no_other_stops_and_what_was_r
 
     assert (list(saved_rows(FILE)), gaps(FILE)) == (["/etcd/e1", "/etcd/e2"], {"/etcd/e3": "cut-short"})
     assert saved_rows(FILE)["/etcd/e2"] == world.rows[world.volumes("a2")[0]]
-    (kept,) = previous.kept_beside(FILE)
+    (kept,) = previous.list_kept_backups(FILE)
     assert (str(kept) in failure.value.what, list(saved_rows(kept))) == (True, list(MEMBERS))
     assert not list(Path().glob(f".{FILE}*"))
 
@@ -189,7 +189,7 @@ def test_while_a_host_is_down_only_what_needs_no_stop_is_saved(world):
     assert (failure.value.exit_code, set(world.tasks)) == (ExitCode.FAILED, tasks)
     assert list(saved_rows(FILE)) == ["/idle"]
     assert gaps(FILE) == {"/etcd/e1": "unavailable", "/etcd/e2": "not-stopped", "/etcd/e3": "not-stopped"}
-    assert sorted(trees.apps(read(FILE).data)) == [*MEMBERS, "/idle"]
+    assert sorted(trees.list_app_versions(read(FILE).data)) == [*MEMBERS, "/idle"]
 
     with pytest.raises(MesosctlError, match="is a partial backup"):
         world.back_up("/", stops=False)
@@ -224,7 +224,7 @@ def test_a_restore_needs_consent_to_start_empty_what_a_partial_backup_lacks(worl
     with suppress(MesosctlError):
         world.back_up("/")
     archive, on_agents = read(FILE), trees.OnAgents(volumes=frozenset(world.volumes("a2") + world.volumes("a3")))
-    empty = instances.starting_empty(archive.unsaved, archive.data, Data({}, {}), on_agents)
+    empty = instances.find_instances_starting_empty(archive.unsaved, archive.data, Data({}, {}), on_agents)
     assert empty == [UnsavedInstance(app="/etcd/e1", instance=empty[0].instance, host="a1", reason="unavailable")]
 
     plan = restore.RestorePlan(resumed=False, others=[], lost=trees.Lost((), ()), empty_volumes=[], unsaved=empty)

@@ -114,7 +114,9 @@ FIRST_FRAME = sealed.FRAME_SIZE.size + 40 + sealed.TAG
 def with_volumes(tmp_path: Path) -> Path:
     volume = SavedVolume(app="/db", instance="db.1", path="data", id="db#data#1", host="h1")
     path = tmp_path / "with volumes"
-    with contents.writing(path, msgspec.structs.replace(CONTENTS, volumes=(volume,) * 3), PASSPHRASE) as writer:
+    with contents.open_for_writing(
+        path, msgspec.structs.replace(CONTENTS, volumes=(volume,) * 3), PASSPHRASE
+    ) as writer:
         for chunks in STREAMS:
             writer.add_stream(chunks)
     return path
@@ -196,7 +198,7 @@ VOLUME = SavedVolume(app="/db", instance="db.1", path="data", id="db#data#1", ho
 def test_no_run_overwrites_a_file_that_was_kept(old: Contents, passphrase: Secret, reason: str, tmp_path: Path) -> None:
     path, originals = tmp_path / "file[1]", []
     for _ in range(2):
-        with contents.writing(path, old, passphrase):
+        with contents.open_for_writing(path, old, passphrase):
             pass
         os.utime(path, (0, 0))
         originals.append(path.read_bytes())
@@ -204,7 +206,7 @@ def test_no_run_overwrites_a_file_that_was_kept(old: Contents, passphrase: Secre
         assert kept
         assert kept.reason == reason
         assert previous.write_over(path, CONTENTS, PASSPHRASE) is None
-    assert [kept.read_bytes() for kept in previous.kept_beside(path)] == originals
+    assert [kept.read_bytes() for kept in previous.list_kept_backups(path)] == originals
 
 
 def test_all_reasons_to_keep_a_file_are_given(tmp_path: Path) -> None:

@@ -26,7 +26,7 @@ from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.records import StoredInstance
 from tests.unit.operations.stored_trees import cluster
 
-REASON = instances.hold_reason(0.0)
+REASON = instances.format_hold_reason(0.0)
 HELD = Hold(REASON)
 
 
@@ -61,7 +61,9 @@ def restored(
     """The instance that Marathon starts with, if the hosts in `live` have a volume of it."""
     on_agents = trees.OnAgents(volumes=frozenset(f"on-{host}" for host in live), asked=frozenset({"h1", "h2"}))
     filling = instances.Filling(reason=REASON, saved={"db.1"} if saved else (), replaced={"db.1"} if asked else ())
-    nodes = trees.marathon(instances.fitted(state(then), state(now), on_agents, filling), state(now), on_agents)
+    nodes = trees.build_marathon_nodes(
+        instances.fit_instances(state(then), state(now), on_agents, filling), state(now), on_agents
+    )
     return next(
         (records.decode_value(node.data, StoredInstance) for path, node in nodes.items() if "db.1" in path), None
     )
@@ -93,7 +95,7 @@ def test_a_volume_that_has_moved_since_the_backup_is_kept(saved: bool) -> None:
 
 
 def test_a_volume_that_an_interrupted_restore_has_not_filled_is_not_taken_for_live_data() -> None:
-    unfilled = on("h2", condition=Condition.SCHEDULED, task=None, hold=Hold(instances.hold_reason(5.0)))
+    unfilled = on("h2", condition=Condition.SCHEDULED, task=None, hold=Hold(instances.format_hold_reason(5.0)))
     assert restored(on("h1"), unfilled, live={"h2"}) == replace(unfilled, hold=HELD)
     assert restored(on("h1"), unfilled, live={"h2"}, saved=False) is None
 

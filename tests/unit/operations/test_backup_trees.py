@@ -21,7 +21,7 @@ from tests.unit.operations.stored_trees import cluster, instance, tree
 
 
 def keys(nodes: Nodes) -> set[str]:
-    return {trees._key(path) for path in nodes} - {""}
+    return {trees._parse_key(path) for path in nodes} - {""}
 
 
 BACKUP = cluster(
@@ -43,18 +43,20 @@ BACKUP = cluster(
 
 def test_a_new_cluster_keeps_its_agents_and_gets_no_instances_of_others() -> None:
     new = cluster(("S0", "T1"), {f"{GONE.name}/T0": b"{}"}, {records.FRAMEWORK: b'"F2"'})
-    masters, marathon = trees.masters(BACKUP, new), trees.marathon(BACKUP, new)
+    masters, marathon = trees.build_master_nodes(BACKUP, new), trees.build_marathon_nodes(BACKUP, new)
     assert keys(masters) == {"agents/S0", "agents/T1", "gone/T0", "weights/dev"}
     assert keys(marathon) == {"framework", "app:/web", "app:/web@v1", "pod:/pod", "instance:web.1"}
     assert all(path.rpartition("/")[0] in masters for path in masters if path)
     assert b'"F1"' in {node.data for node in marathon.values()}, "its tasks may still run"
-    assert trees.without_volumes(BACKUP, new) == ["/db"]
-    assert trees.tasks(BACKUP) == {"/web": 2, "/db": 1}
+    assert trees.find_apps_without_volumes(BACKUP, new) == ["/db"]
+    assert trees.count_running_tasks(BACKUP) == {"/web": 2, "/db": 1}
 
 
 def test_drains_stay_as_they_are_now() -> None:
     present = cluster(("S0", "S1", "S2"), {f"{RESTRICTIONS.name}/S2": b"{}"}, {})
-    assert {key for key in keys(trees.masters(BACKUP, present)) if "restrictions" in key} == {"restrictions/S2"}
+    assert {key for key in keys(trees.build_master_nodes(BACKUP, present)) if "restrictions" in key} == {
+        "restrictions/S2"
+    }
 
 
 @pytest.mark.parametrize(
@@ -65,23 +67,23 @@ def test_a_machine_that_is_up_again_is_not_taken_down(then: str, now: str, is_re
         machine = Machine(MachineInfo(id=MachineID("h1"), mode=MachineInfo.Mode(mode or "UP")), 0)
         return cluster(("S0",), {f"{MACHINES.name}/h1": msgspec.json.encode(machine)} if mode else {}, {})
 
-    assert ("machines/h1" in keys(trees.masters(with_machine(then), with_machine(now)))) is is_restored
+    assert ("machines/h1" in keys(trees.build_master_nodes(with_machine(then), with_machine(now)))) is is_restored
 
 
 def test_a_marathon_with_tasks_stays_the_same_framework_and_so_ends_them() -> None:
     busy = cluster(("S0",), {}, {records.FRAMEWORK: b'"F2"', f"{records.INSTANCE}x.1": instance("/x", "S0")})
-    assert b'"F2"' in {node.data for node in trees.marathon(BACKUP, busy).values()}
+    assert b'"F2"' in {node.data for node in trees.build_marathon_nodes(BACKUP, busy).values()}
 
 
 def test_what_would_be_lost_is_named() -> None:
-    assert not trees.lost(cluster(("S0",), {}, {}), BACKUP)
-    assert not trees.lost(BACKUP, BACKUP)
+    assert not trees.find_losses(cluster(("S0",), {}, {}), BACKUP)
+    assert not trees.find_losses(BACKUP, BACKUP)
     present = cluster(
         ("S0",),
         {f"{QUOTAS.name}/dev": b"{}", f"{WEIGHTS.name}/dev": b"3", f"{MACHINES.name}/h1": b"{}"},
         {f"{records.APP}/web": b'"v2"', f"{records.APP}/new": b'"v1"', f"{records.POD}/pod": b'"v1"'},
     )
-    lost = trees.lost(present, BACKUP)
+    lost = trees.find_losses(present, BACKUP)
     assert lost.apps == ("/new", "/web")
     assert lost.settings == ("maintenance of h1", "quota of dev", "weight of dev")
 
@@ -109,8 +111,8 @@ def test_each_loss_has_to_be_accepted() -> None:
 
 def test_trees_of_others_are_never_replaced() -> None:
     present = cluster((), {}, {}, {"/kafka": Znode()})
-    assert trees.names(BACKUP) == ["chronos", "kafka"]
-    assert trees.missing(BACKUP, present) == ["chronos"]
+    assert trees.list_other_trees(BACKUP) == ["chronos", "kafka"]
+    assert trees.find_missing_trees(BACKUP, present) == ["chronos"]
 
 
 def test_apps_of_apache_marathon_are_found() -> None:
@@ -119,7 +121,7 @@ def test_apps_of_apache_marathon_are_found() -> None:
         "/state/app/4/old": Znode(),
         "/state/instance/1/x": Znode(b"\x0a"),
     }
-    assert list(trees.apps(Data(mesos={}, marathon=nodes))) == ["/shop/web"]
+    assert list(trees.list_app_versions(Data(mesos={}, marathon=nodes))) == ["/shop/web"]
 
 
 def test_nothing_starts_with_half_of_a_restore() -> None:
@@ -127,8 +129,8 @@ def test_nothing_starts_with_half_of_a_restore() -> None:
     with pytest.raises(UnknownFormatError, match="run `mesosctl restore` again, it was interrupted"):
         read_counter(mark, "The node")
     half = Data(mesos={trees.REGISTRY: Znode(b"8")}, marathon={trees.REGISTRY: Znode(mark)})
-    assert trees.interrupted(half) == ["kafka"]
-    assert trees.interrupted(BACKUP) is None
+    assert trees.find_interrupted_restore(half) == ["kafka"]
+    assert trees.find_interrupted_restore(BACKUP) is None
 
 
 @pytest.mark.parametrize(
@@ -144,14 +146,14 @@ def test_nothing_starts_with_half_of_a_restore() -> None:
 def test_an_instance_stays_as_long_as_its_volume_may_exist(agents, on_agents, stays) -> None:
     backup = cluster((), {}, {f"{records.INSTANCE}db.1": instance("/db", "S1", volume_id="v")})
     present = cluster(agents, {}, {})
-    assert ("instance:db.1" in keys(trees.marathon(backup, present, on_agents))) is stays
-    assert trees.without_volumes(backup, present, on_agents) == ([] if stays else ["/db"])
+    assert ("instance:db.1" in keys(trees.build_marathon_nodes(backup, present, on_agents))) is stays
+    assert trees.find_apps_without_volumes(backup, present, on_agents) == ([] if stays else ["/db"])
 
 
 def test_the_framework_of_the_backup_returns_if_it_still_has_tasks_or_volumes() -> None:
     busy = cluster(("S0",), {}, {records.FRAMEWORK: b'"F2"', f"{records.INSTANCE}x.1": instance("/x", "S0")})
-    written = trees.marathon(BACKUP, busy, trees.OnAgents(frameworks=frozenset({"F1", "F2"})))
-    assert trees.framework_id(Data({}, written)) == "F1"
+    written = trees.build_marathon_nodes(BACKUP, busy, trees.OnAgents(frameworks=frozenset({"F1", "F2"})))
+    assert trees.find_framework_id(Data({}, written)) == "F1"
 
 
 @pytest.mark.parametrize(
@@ -167,7 +169,7 @@ def test_the_framework_of_the_backup_returns_if_it_still_has_tasks_or_volumes() 
     ],
 )
 def test_a_state_that_marathon_could_not_load_is_damaged(marathon: Nodes, damage: str) -> None:
-    found = trees.damage(Data(tree({}), marathon))
+    found = trees.find_damage(Data(tree({}), marathon))
     assert damage in found
     assert bool(found) is bool(damage)
 
@@ -176,6 +178,6 @@ def test_restore_brings_back_jobs_without_the_mark_that_they_are_current() -> No
     old = {f"{records.JOB}a": b"{}", f"{records.JOB_STATE}a": b"{}"}
     backup = Data(mesos={}, marathon=tree(old | {records.JOBS_CURRENT: b"true"}))
     present = Data(mesos={}, marathon=tree(old | {f"{records.JOB}b": b"{}", records.JOBS_CURRENT: b"true"}))
-    restored = {path: node for path, node in trees.marathon(backup, present).items() if node.data}
+    restored = {path: node for path, node in trees.build_marathon_nodes(backup, present).items() if node.data}
     assert restored == {path: node for path, node in tree(old).items() if node.data}
-    assert trees.lost(present, backup).apps == ("job b",)
+    assert trees.find_losses(present, backup).apps == ("job b",)

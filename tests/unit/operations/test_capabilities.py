@@ -15,7 +15,7 @@ from mesosctl.model.distribution import CAPABILITIES, Capability, Clusterd, Mara
 from mesosctl.operations.apps import exec as app_exec
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data, Znode
-from mesosctl.operations.recovery.restore import check_programs
+from mesosctl.operations.recovery.restore import check_marathon_kind
 
 ROOT = Path(__file__).parents[3]
 PHRASES = {
@@ -84,13 +84,13 @@ REGISTRY = {trees.REGISTRY: Znode(b"1")}
     ],
 )
 def test_restore_needs_the_same_kind_of_marathon(monkeypatch, distribution, own_marathon, backup, refusal):
-    monkeypatch.setattr(trees, "apps", lambda data: {"/web": ""})
+    monkeypatch.setattr(trees, "list_app_versions", lambda data: {"/web": ""})
     facts = {"h1": SimpleNamespace(mesos=MesosFacts(present={"marathon": own_marathon}))}
     if refusal:
         with pytest.raises(RefusedError, match=refusal):
-            check_programs(cluster_with(distribution), facts, backup)
+            check_marathon_kind(cluster_with(distribution), facts, backup)
     else:
-        check_programs(cluster_with(distribution), facts, backup)
+        check_marathon_kind(cluster_with(distribution), facts, backup)
 
 
 def test_exec_needs_ssh_only_for_docker_tasks_of_other_agents(monkeypatch):
@@ -102,11 +102,11 @@ def test_exec_needs_ssh_only_for_docker_tasks_of_other_agents(monkeypatch):
     def entered(distribution, container_type):
         task = {"id": "web.1", "state": "TASK_RUNNING", "container": {"type": container_type}}
         state = {"frameworks": [{"executors": [{"container": "c1", "tasks": [task]}]}]}
-        monkeypatch.setattr(TaskAgent, "_state", lambda agent: state)
+        monkeypatch.setattr(TaskAgent, "_fetch_state", lambda agent: state)
         connection = SimpleNamespace(
             cluster=cluster_with(distribution), marathon=None, command=str, agent_of=lambda *_: object
         )
-        return type(app_exec.exec_target(connection, "web", instance="h1", container=None, agent_user=None).open())
+        return type(app_exec.find_exec_target(connection, "web", instance="h1", container=None, agent_user=None).open())
 
     assert entered("bundled", "DOCKER") == entered(Clusterd(), "MESOS") == TaskSession
     assert entered(Clusterd(), "DOCKER") == DockerSession

@@ -40,7 +40,7 @@ class Change(Operation):
     def __init__(self, effect=None, impact=None, lost=()):
         self._effect, self._impact, self._lost = effect, impact or Impact(), lost
 
-    def lost(self):
+    def list_lost_hosts(self):
         return self._lost
 
     def plan(self, context):
@@ -168,11 +168,11 @@ def test_an_app_on_an_agent_that_is_gone_may_stop(agent, workload):
     ],
 )
 def test_the_model_decides_whether_an_app_uses_names(fields, uses_names):
-    assert Uses("/a.mesos", app_json(parse_app({"id": "/a.mesos", **fields}))).names() is uses_names
+    assert Uses("/a.mesos", app_json(parse_app({"id": "/a.mesos", **fields}))).needs_names() is uses_names
 
 
 def test_an_unreadable_definition_counts_as_a_user_of_names():
-    assert Uses("/a", {"cpus": "of a later Marathon"}).names()
+    assert Uses("/a", {"cpus": "of a later Marathon"}).needs_names()
 
 
 @pytest.mark.parametrize(
@@ -180,13 +180,13 @@ def test_an_unreadable_definition_counts_as_a_user_of_names():
 )
 def test_an_app_that_opts_out_of_the_ingress_does_not_depend_on_it(labels, is_served):
     app = parse_app({"id": "/a", "cmd": "x", "portDefinitions": [{"port": 10000}], "labels": labels})
-    assert Uses("/a", app_json(app)).ingress_labels() is is_served
+    assert Uses("/a", app_json(app)).has_ingress_labels() is is_served
 
 
 def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeypatch):
     lacks = ["limits", "ingress_policy", "moves"]
     former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], lacks=lacks)
-    monkeypatch.setattr(upgrade, "former", lambda run: former)
+    monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)
     held = Resident(id="db.1", app="/db", incarnation=1, stopped=True, held_for="a restore")
     monkeypatch.setattr(Residents, "list", lambda residents: [held])
     workload.edit("{domains:", "{private_ports: true, strict_paths: true, domains:")
@@ -202,7 +202,7 @@ def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeyp
 
 
 def test_a_rotation_can_pause_while_both_authorities_are_valid(workload, cli, monkeypatch):
-    monkeypatch.setattr(secure, "_give_data", Mock())
+    monkeypatch.setattr(secure, "_update_zookeeper_acls", Mock())
     monkeypatch.setattr(secure, "_bootstrap", Mock())
     state = ClusterState(load_inventory(Path("inventory.yaml")).state_dir)
     [old] = vault.read(state).generations
@@ -222,7 +222,7 @@ def test_a_rotation_can_pause_while_both_authorities_are_valid(workload, cli, mo
 @pytest.mark.parametrize(("tasks", "restarts"), [(("web.1",), 0), ((), 1)])
 def test_docker_keeps_its_tasks_if_marathon_was_silent_from_the_start(monkeypatch, tasks, restarts):
     monkeypatch.setattr(listing, "has_run", lambda context: True)
-    monkeypatch.setattr(listing, "marathon_hosts", lambda context, without: [])
+    monkeypatch.setattr(listing, "select_marathon_hosts", lambda context, without: [])
     monkeypatch.setattr(docker_tasks, "wait_until", lambda condition, **_: condition())
     context, host, restart = Mock(), Mock(), Mock()
     watch_apps = Dependents(context, Impact(), ()).note_working(afresh=True)

@@ -54,7 +54,7 @@ def marathon(*apps, pods=(), deployments=()):
 
 
 def moves(*apps, agents=AGENTS, original=None, **more):
-    return drain_plan.moves(AGENT, agents, workloads.read(marathon(*apps, **more)), original or {})
+    return drain_plan.plan_moves(AGENT, agents, workloads.read_states(marathon(*apps, **more)), original or {})
 
 
 @pytest.mark.parametrize(
@@ -147,7 +147,7 @@ def test_a_suspended_instance_is_neither_replaced_nor_a_replacement(definition, 
 )
 def test_an_app_is_crowded_out_only_if_an_agent_that_it_may_use_is_large_enough(definition, is_crowded):
     agents = [agent("h1", total={"mem": 4096}), agent("h2", total={"mem": 1024})]
-    assert is_crowded_out(workloads.read(marathon(definition))["/web"], agents) == is_crowded
+    assert is_crowded_out(workloads.read_states(marathon(definition))["/web"], agents) == is_crowded
 
 
 def test_a_deployment_is_waited_for():
@@ -172,7 +172,7 @@ def test_a_replacement_is_ready_once_all_its_checks_pass(results, readiness, rea
     checks = [{"taskId": "t0", "ready": bool(each)} for each in readiness]
     definition = app("h2", healthChecks=[{}], readinessCheckResults=checks)
     definition["tasks"][0]["healthCheckResults"] = results
-    assert workloads.read(marathon(definition))["/web"].instances[0].ready is ready
+    assert workloads.read_states(marathon(definition))["/web"].instances[0].ready is ready
 
 
 @pytest.mark.parametrize(
@@ -277,5 +277,5 @@ def test_an_undrain_that_a_deployment_blocks_says_how_to_end_that(tmp_path):
 
 
 def test_tasks_are_not_killed_because_the_other_agents_are_down():
-    (move,) = drain_plan.moves(AGENT, [AGENT], workloads.read(marathon(app("h1"))), {}, silent=["h2"])
+    (move,) = drain_plan.plan_moves(AGENT, [AGENT], workloads.read_states(marathon(app("h1"))), {}, silent=["h2"])
     assert (move.killed, move.waits) == (0, "no other agent is responding (h2)")

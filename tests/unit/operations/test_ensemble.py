@@ -15,7 +15,7 @@ from mesosctl.operations.parts import ensemble
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import File, Resource, Service, ServiceRemoved
-from mesosctl.tasks.zookeeper.members import changes
+from mesosctl.tasks.zookeeper.members import plan_changes
 from tests.unit.components.ensembles import NEW, member, with_others
 
 
@@ -101,7 +101,7 @@ def change(old: list[int], new: list[int], leader: int, broken: Collection[str] 
     """Who was started or stopped, and the members afterwards."""
     declared = with_others(new, *sorted(set(old) - set(new)))
     run = Servers(declared, leader, old, broken)
-    found = ensemble.change_members(cast(ApplyingRun, run), declared, changes(declared, run.facts), APPLY)
+    found = ensemble.change_members(cast(ApplyingRun, run), declared, plan_changes(declared, run.facts), APPLY)
     assert run.cluster is declared
     return run.done, [host.name for host in found.hosts if host.zookeeper_id]
 

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
-from mesosctl.facts.extras import Extra, without
+from mesosctl.facts import make_typical_facts
+from mesosctl.facts.extras import Extra, mark_not_gathered
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.network import IpRoute, LocalNameServer, NetworkFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.problems import Problem
 from mesosctl.tasks import COMPONENT_NAMES, safety_checks
-from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun, stages
+from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun, components_of_stages
 from tests.unit.fake_workload import FakeWorkload
 
 DNSMASQ = NetworkFacts(name_servers=(LocalNameServer("0.0.0.0", "dnsmasq"),))
@@ -34,7 +34,7 @@ def give(workload, name, **facts):
 
 
 def refuse_with(monkeypatch, find):
-    monkeypatch.setattr(safety_checks, "CHECKS", [SafetyCheck("test", find, stages("configure"))])
+    monkeypatch.setattr(safety_checks, "CHECKS", [SafetyCheck("test", find, components_of_stages("configure"))])
 
 
 def ending_tasks(*hosts):
@@ -46,7 +46,8 @@ def test_every_check_protects_known_components_and_reads_only_the_facts_that_it_
     for check in safety_checks.CHECKS:
         assert set() < check.protects <= set(COMPONENT_NAMES), check.name
         facts = {
-            name: without(host.facts, *set(Extra).difference(check.needs)) for name, host in workload.hosts.items()
+            name: mark_not_gathered(host.facts, *set(Extra).difference(check.needs))
+            for name, host in workload.hosts.items()
         }
         assert list(check.find(SurveyedRun(cluster=cluster, hosts=cluster.hosts, facts=facts, servers={}))) == []
 
@@ -54,7 +55,7 @@ def test_every_check_protects_known_components_and_reads_only_the_facts_that_it_
 @pytest.mark.parametrize("read", [bool, list, str, lambda fact: fact == (), lambda fact: fact.removed])
 def test_a_fact_that_was_not_gathered_cannot_be_read(read):
     with pytest.raises(RuntimeError, match="the fact packages was not gathered"):
-        read(without(assumed("debian"), Extra.PACKAGES).packages)
+        read(mark_not_gathered(make_typical_facts("debian"), Extra.PACKAGES).packages)
 
 
 def test_fake_hosts_report_no_fact_that_a_check_has_not_declared(mesosctl, monkeypatch, tmp_path):

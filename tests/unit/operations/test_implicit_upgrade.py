@@ -23,7 +23,7 @@ SERVERS = ("m1", "m2", "m3")
 @pytest.fixture
 def former(monkeypatch):
     former = Mock(return_value=steps.Former(releases={}, zookeepers={}, packages={}, obstacles=[]))
-    monkeypatch.setattr(steps, "former", former)
+    monkeypatch.setattr(steps, "gather_former_version", former)
     return former
 
 
@@ -31,10 +31,12 @@ def former(monkeypatch):
 def hosts(cli, former, monkeypatch):
     """A cluster with ZooKeeper 3.8.4 whose inventory names 3.9.3."""
     hosts = FakeHosts(monkeypatch)
-    monkeypatch.setattr("mesosctl.distribution.tarball.ensure", Mock())
-    monkeypatch.setattr(status, "gather", lambda run: Mock(hosts=[HostStatus(host=host.name) for host in run.hosts]))
-    monkeypatch.setattr(steps, "beyond_versions", Mock(return_value=[]))
-    monkeypatch.setattr("mesosctl.tasks.safety_checks.judge", lambda *_, **__: [])
+    monkeypatch.setattr("mesosctl.distribution.tarball.ensure_declared", Mock())
+    monkeypatch.setattr(
+        status, "gather_status", lambda run: Mock(hosts=[HostStatus(host=host.name) for host in run.hosts])
+    )
+    monkeypatch.setattr(steps, "list_irreversible_changes", Mock(return_value=[]))
+    monkeypatch.setattr("mesosctl.tasks.safety_checks.run_checks", lambda *_, **__: [])
     declare("3.8.4", "a")
     cli("bootstrap -y")
     for name in SERVERS:
@@ -102,7 +104,7 @@ def another_port(hosts):
         (lambda hosts: None, "--limit packages", 0, "--limit selects stages"),
         (lambda hosts: declare("3.9.3", "b", secure=True), "", 0, "passwords or TLS"),
         (another_port, "", 0, "ports"),
-        (lambda hosts: steps.beyond_versions.return_value.append("m4 joins"), "", 0, "roles, members"),
+        (lambda hosts: steps.list_irreversible_changes.return_value.append("m4 joins"), "", 0, "roles, members"),
         (lambda hosts: setattr(hosts["m3"], "is_up", False), "", 1, "a server cannot be reached"),
     ],
 )
@@ -121,7 +123,7 @@ def test_only_an_upgrade_that_somebody_asked_for_has_to_be_finalized(
     releases = dict.fromkeys(SERVERS, "")
     former.return_value = dataclasses.replace(former(), releases=releases, complete=SERVERS, implicit=implicit)
     upgraded = [HostStatus(host=name, former_version="0.1.0") for name in SERVERS]
-    monkeypatch.setattr(status, "gather", lambda run: Mock(hosts=upgraded))
+    monkeypatch.setattr(status, "gather_status", lambda run: Mock(hosts=upgraded))
     assert "can no longer be rolled back" in mesosctl("plan", 2).out
     mesosctl("upgrade -y", code)
 
@@ -129,14 +131,16 @@ def test_only_an_upgrade_that_somebody_asked_for_has_to_be_finalized(
 @pytest.mark.parametrize("line", ["remove m3 --force -n", "replace m3 m4=192.0.2.9 --force -n"])
 def test_a_change_of_hosts_announces_another_version(line, cli, hosts, monkeypatch):
     monkeypatch.setattr("mesosctl.operations.hosts.replace.scan", lambda *_: [])
-    monkeypatch.setattr("mesosctl.operations.apps.drain.Drain._read", lambda drain: {})
+    monkeypatch.setattr("mesosctl.operations.apps.drain.Drain._fetch_workloads", lambda drain: {})
     assert "This also changes the version" in cli(line, 2).out
     declare("3.8.4", "a")
     assert "changes the version" not in cli(line, 2).out
 
 
 @pytest.mark.parametrize("options", ["", "--no-canary"])
-@pytest.mark.parametrize("change", [another_port, lambda hosts: steps.beyond_versions.return_value.append("m4 joins")])
+@pytest.mark.parametrize(
+    "change", [another_port, lambda hosts: steps.list_irreversible_changes.return_value.append("m4 joins")]
+)
 def test_no_rollback_is_promised_after_a_change_that_can_prevent_it(change, options, mesosctl, hosts):
     change(hosts)
     screen = mesosctl(f"bootstrap -y {options}").out

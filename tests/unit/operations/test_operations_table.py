@@ -92,9 +92,9 @@ class Bench:
         patch.setattr(ClusterApis, "marathon", MarathonClient([Mock(request=self._request, url="marathon")]))
         patch.setattr(ClusterApis, "trash", lambda apis: Mock(holdings=lambda *_, **__: holdings))
         patch.setattr(ClusterApis, "agent_reports", lambda *_: [])
-        patch.setattr(znodes, "connected", lambda cluster: nullcontext())
-        patch.setattr(trees, "read", lambda *_: Data({}, {}, {}))
-        patch.setattr(status, "works", lambda host: True)
+        patch.setattr(znodes, "open_zookeeper", lambda cluster: nullcontext())
+        patch.setattr(trees, "read_all", lambda *_: Data({}, {}, {}))
+        patch.setattr(status, "is_host_working", lambda host: True)
         patch.setattr(socket.socket, "connect", lambda *_: pytest.fail("no host may be contacted"))
         patch.setattr(replace, "scan", lambda *_: [])
 

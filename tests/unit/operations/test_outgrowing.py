@@ -52,15 +52,19 @@ def app(**fields):
 
 
 def arrival(cluster, values, saved=()):
-    return outgrowing.arrival(cluster, Data(nodes({}), nodes(values)), saved, outgrowing.OldLogins())
+    return outgrowing.adapt_backup(cluster, Data(nodes({}), nodes(values)), saved, outgrowing.OldLogins())
 
 
 def test_nothing_that_acts_by_itself_arrives_active(cluster):
     values = {"job:dump": JOB, "job-state:dump": {"active": [{"id": "1"}]}, "subscribers": ["http://lb.invalid"]}
     arrived = arrival(cluster, values)
-    records = trees.records(arrived.data)
+    records = trees.decode_records(arrived.data)
     assert records["job:dump"]["schedules"] == [{"id": "a", "cron": "* * * * *", "enabled": False}]
-    assert (arrived.unscheduled, trees.active_runs(arrived.data), "subscribers" in records) == (["dump"], set(), False)
+    assert (arrived.unscheduled, trees.list_active_runs(arrived.data), "subscribers" in records) == (
+        ["dump"],
+        set(),
+        False,
+    )
 
 
 def test_a_plain_app_and_a_plain_pod_arrive_as_they_are(cluster):
@@ -84,7 +88,11 @@ def test_a_plain_app_and_a_plain_pod_arrive_as_they_are(cluster):
 def test_what_will_not_work_is_listed(cluster, fields, said, suspended):
     arrived = arrival(cluster, app(**fields) | {"instance:db": INSTANCE})
     assert any(said in difference.what and difference.names == ["/db"] for difference in arrived.lost_features)
-    assert trees.records(arrived.data)["app:/db@v1"]["instances"] == trees.tasks(arrived.data)["/db"] == (not suspended)
+    assert (
+        trees.decode_records(arrived.data)["app:/db@v1"]["instances"]
+        == trees.count_running_tasks(arrived.data)["/db"]
+        == (not suspended)
+    )
 
 
 def test_a_command_that_loses_the_proxy_is_listed(tmp_path):
@@ -100,8 +108,8 @@ def test_a_container_that_loses_its_user_is_listed(cluster):
 
 def test_an_app_that_arrives_stopped_still_gets_its_data(cluster):
     arrived = arrival(cluster, app(container=DOCKER, **SECRET) | {"instance:db": RESIDENT}, [SAVED])
-    fitted = instances.fitted(arrived.data, EMPTY, trees.NOT_ASKED, instances.Filling(reason="it", saved={"db"}))
-    instance = trees.records(fitted)["instance:db"]
+    fitted = instances.fit_instances(arrived.data, EMPTY, trees.NOT_ASKED, instances.Filling(reason="it", saved={"db"}))
+    instance = trees.decode_records(fitted)["instance:db"]
     assert (instance["goal"], instance["hold"], "task" in instance) == ("Stopped", {"reason": "it"}, False)
 
 
@@ -115,7 +123,9 @@ def test_scaling_it_up_starts_no_task_with_an_empty_secret():
 
 def test_what_stays_behind_is_listed(cluster):
     backup = Data(nodes({"quotas/dev": {}}), nodes(app() | {"instance:db": RESIDENT}), others={"/kafka": Znode()})
-    arrived = outgrowing.arrival(cluster, backup, (), outgrowing.OldLogins(users=["ann"], registries=["docker.io"]))
+    arrived = outgrowing.adapt_backup(
+        cluster, backup, (), outgrowing.OldLogins(users=["ann"], registries=["docker.io"])
+    )
     names = [name for difference in arrived.lost_features for name in difference.names]
     assert names == ["/db", "ann", "docker.io", "quota of dev", "kafka"]
     assert not arrived.data.mesos | arrived.data.others
@@ -128,8 +138,8 @@ def test_the_cluster_must_be_empty(cluster):
 
 
 def test_a_running_task_stays_although_apaches_masters_list_no_agents():
-    assert trees.stays(INSTANCE, set(), trees.OnAgents(tasks=frozenset({"db.1"})))
-    assert not trees.stays(INSTANCE, set(), trees.OnAgents(tasks=frozenset({"db.2"})))
+    assert trees.can_stay(INSTANCE, set(), trees.OnAgents(tasks=frozenset({"db.1"})))
+    assert not trees.can_stay(INSTANCE, set(), trees.OnAgents(tasks=frozenset({"db.2"})))
 
 
 def test_a_risk_is_listed_but_need_not_be_accepted(cluster):
@@ -145,4 +155,6 @@ def test_each_obstacle_is_listed_once(cluster):
 
 
 def test_the_instances_of_pods_count_among_the_tasks():
-    assert trees.tasks(Data({}, nodes({"instance:p": INSTANCE | {"app": ["/p", "v1"], "pod": True}}))) == {"/p": 1}
+    assert trees.count_running_tasks(
+        Data({}, nodes({"instance:p": INSTANCE | {"app": ["/p", "v1"], "pod": True}}))
+    ) == {"/p": 1}

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import click
 import pytest
 
-from mesosctl.cli.maintain.patch import _plan_lines
+from mesosctl.cli.maintain.patch import _describe_plan
 from mesosctl.clients.jobs import ActiveRun
 from mesosctl.model import Role
-from mesosctl.operations.patch.batches import largest, next_batch
+from mesosctl.operations.patch.batches import choose_next_batch, compute_batch_size
 from mesosctl.operations.patch.needs import Needs
 from mesosctl.operations.patch.operation import PatchPlan
 from mesosctl.operations.patch.planning import Turn
@@ -22,7 +22,7 @@ def turn(name, *roles, **needs):
 
 
 def batch(placed, turns=None, size=4):
-    return [each.host.name for each in next_batch(turns or list(map(turn, NAMES)), size, placed)]
+    return [each.host.name for each in choose_next_batch(turns or list(map(turn, NAMES)), size, placed)]
 
 
 @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ def batch(placed, turns=None, size=4):
 )
 def test_a_batch_has_a_tenth_of_the_agents_and_at_most_parallel(agents, parallel, size):
     hosts = [host("m1", Role.MASTER), *(host(f"a{number}") for number in range(agents))]
-    assert largest(hosts, parallel) == size
+    assert compute_batch_size(hosts, parallel) == size
 
 
 def test_agents_whose_tasks_fit_elsewhere_fill_a_batch():
@@ -78,7 +78,7 @@ def test_the_plan_names_volumes_runs_of_jobs_the_only_ingress_and_the_size_of_ba
     turns = [turn("a1"), turn("a2", Role.INGRESS), turn("a3"), turn("a4")]
     turns = [replace(each, moves=placed.moves(each.host)) for each in turns]
     cluster = SimpleNamespace(with_role=lambda role: [each.host for each in turns if each.host.has(role)])
-    lines = _plan_lines(PatchPlan(pending=True, turns=turns, is_resumed=False, batch_size=5), cluster)
+    lines = _describe_plan(PatchPlan(pending=True, turns=turns, is_resumed=False, batch_size=5), cluster)
     assert list(map(click.unstyle, lines))[1:] == [
         "  a1 (canary): reboot",
         "  a2: reboot",

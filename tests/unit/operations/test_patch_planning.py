@@ -9,7 +9,7 @@ from mesosctl.model import Role
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.patch.needs import Needs
-from mesosctl.operations.patch.planning import Turn, in_order
+from mesosctl.operations.patch.planning import Turn, order_turns
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.status import HostStatus
 from tests.unit.operations.agents import app as running_app
@@ -24,13 +24,13 @@ def turn(name, moves=None, **needs):
 
 def order(*turns, leads="m1"):
     statuses = {leads: HostStatus(host=leads, standings={Role.MASTER: MasterState(standing="leader")})}
-    return [each.host.name for each in in_order(turns, statuses)]
+    return [each.host.name for each in order_turns(turns, statuses)]
 
 
 def draining(*, volume_sizes=(), free=1.0):
     here, other = Agent("S1", "a1", "", False, ""), Agent("S2", "a2", "", False, "", free={"cpus": free})
     app = running_app("/app", ["S1"], volume_sizes=volume_sizes)
-    return Moves(here, drain_plan.moves(here, [here, other], {"/app": app}, {}, waits_for_room=False), ())
+    return Moves(here, drain_plan.plan_moves(here, [here, other], {"/app": app}, {}, waits_for_room=False), ())
 
 
 def test_an_agent_is_the_canary_and_the_leader_is_the_last_server():

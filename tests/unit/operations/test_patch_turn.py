@@ -20,13 +20,13 @@ class Hosts:
         self.steps, self._needing, self._lost = [], set(needing), set(lost)
         self._drained, self._rebooted = set(), set()
         self._placed = occupancy(app("/db", ["a1"], volume_sizes=[16]))
-        monkeypatch.setattr(turns, "quietly", lambda context, command: self._apply(context.hosts, command.name))
+        monkeypatch.setattr(turns, "apply_quietly", lambda context, command: self._apply(context.hosts, command.name))
         monkeypatch.setattr(turns, "wait_until_working", lambda *_: None)
         monkeypatch.setattr(turns, "raise_if_failed", lambda *_: None)
-        monkeypatch.setattr(turns.needs, "gather", lambda run, *_, **__: self._needs(run.hosts))
-        monkeypatch.setattr(turns.workloads, "read", lambda _: {})
+        monkeypatch.setattr(turns.needs, "gather_needs", lambda run, *_, **__: self._needs(run.hosts))
+        monkeypatch.setattr(turns.workloads, "read_states", lambda _: {})
         monkeypatch.setattr(turns.drain, "move_tasks", lambda _, host, *__, **___: self._apply([host], "drain"))
-        monkeypatch.setattr(turns.drain, "draining", self._draining)
+        monkeypatch.setattr(turns.drain, "open_drain", self._draining)
 
     def take(self, *names, updates=("libc6",)):
         context = MagicMock(action="patch", on=self._on)
@@ -34,7 +34,7 @@ class Hosts:
         planned = [
             Turn(host=host(each), needs=Needs(updates=updates), moves=self._placed.moves(host(each))) for each in names
         ]
-        return turns.Batch(context, planned, timeout=0).take([])
+        return turns.Batch(context, planned, timeout=0).take_turns([])
 
     def _on(self, *hosts):
         run = nullcontext(SimpleNamespace(hosts=hosts, report=None))

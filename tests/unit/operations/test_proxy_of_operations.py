@@ -63,7 +63,7 @@ def test_no_operation_writes_a_login_that_the_proxy_refuses(mesosctl, hosts, inv
     def refuse(run, stage, body, *, hosts):
         asked_by.extend(hosts)
         answer = PrintedValues("-")
-        answer.line("- trial 0 407 Basic")
+        answer.add_line("- trial 0 407 Basic")
         return {host.name: answer for host in hosts}
 
     monkeypatch.setenv("PROXY_PASSWORD", "expired")

@@ -26,7 +26,7 @@ class FakeProxy:
         self.asked_by += [host.name for host in hosts]
         answer = PrintedValues("-")
         is_previous = any(" previous 3128 " in body(host) for host in hosts)
-        answer.line(f"- trial 0 {self.answer_of_previous if is_previous else self.answer}")
+        answer.add_line(f"- trial 0 {self.answer_of_previous if is_previous else self.answer}")
         return {host.name: answer for host in hosts}
 
 

@@ -14,7 +14,7 @@ import yaml
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.volumes import AgentReport
 from mesosctl.errors import MesosctlError
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.identity import ClusterRecord, IdentityFacts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory
@@ -71,8 +71,8 @@ def cluster():
 
 def server(number, mode="follower", servers=3, **more):
     facts = member(number, list(range(1, servers + 1)), mode, started=True, **more)
-    if facts.zookeeper.directory(DATA).myid:
-        directory = replace(facts.zookeeper.directory(DATA), myid=str(number))
+    if facts.zookeeper.get_directory(DATA).myid:
+        directory = replace(facts.zookeeper.get_directory(DATA), myid=str(number))
         facts = replace(facts, zookeeper=replace(facts.zookeeper, directories={DATA: directory}))
     return replace(facts, mesos=MARATHON)
 
@@ -86,14 +86,14 @@ def agent(owners=None, volumes=(VOLUME,), retention=""):
         frameworks=dict.fromkeys(owners.values(), "marathon"),
         volume_paths=tuple(f"/w/volumes/roles/marathon/{id}" for id in volumes),
     )
-    return replace(assumed("debian"), mesos=mesos, running=frozenset({"mesos-agent"}))
+    return replace(make_typical_facts("debian"), mesos=mesos, running=frozenset({"mesos-agent"}))
 
 
 @pytest.fixture
 def stored(monkeypatch):
     """Marathon's framework id in ZooKeeper, and the abandoned ones."""
     frameworks = Mock(return_value=("F1", set()))
-    monkeypatch.setattr(disasters, "stored_frameworks", frameworks)
+    monkeypatch.setattr(disasters, "read_framework_ids", frameworks)
     return frameworks
 
 
@@ -107,7 +107,7 @@ def master(monkeypatch):
 @pytest.fixture
 def zookeeper(monkeypatch):
     client = Mock()
-    monkeypatch.setattr(znodes, "connected", lambda cluster: nullcontext(client))
+    monkeypatch.setattr(znodes, "open_zookeeper", lambda cluster: nullcontext(client))
     return client
 
 
@@ -123,7 +123,7 @@ def hosts(cli, monkeypatch, stored, master, zookeeper):
     monkeypatch.setattr(
         ClusterApis, "agent_reports", lambda _, asked: [AgentReport(h.name, error=error) for h in asked]
     )
-    monkeypatch.setattr(orphaned_workloads, "_unreleased", lambda *_: set())
+    monkeypatch.setattr(orphaned_workloads, "_poll_for_release", lambda *_: set())
     return hosts
 
 
@@ -177,14 +177,14 @@ def test_a_healthy_cluster_and_one_emptied_server_are_no_disaster(hosts):
 
 def test_a_new_cluster_whose_first_start_failed_has_lost_nothing(hosts):
     empty_the_servers(hosts)
-    hosts["a1"].facts = assumed("debian")
+    hosts["a1"].facts = make_typical_facts("debian")
     assert diagnosis(hosts) == ()
-    assert zookeeper_members.before_start(cluster(), facts_of(hosts)) == []
+    assert zookeeper_members.check_data_before_start(cluster(), facts_of(hosts)) == []
 
 
 def reinstall_the_servers(hosts):
     for name in ("m1", "m2", "m3"):
-        hosts[name].facts = assumed("debian")
+        hosts[name].facts = make_typical_facts("debian")
     servers = tuple(host.address for host in cluster().hosts if host.is_server)
     mark = ClusterRecord(name=cluster().name, servers=servers, addresses=(cluster().host("a1").address,))
     hosts["a1"].facts = replace(hosts["a1"].facts, identity=IdentityFacts(record=mark))
@@ -201,10 +201,10 @@ def test_bootstrap_installs_reinstalled_servers_and_leads_to_the_restore(mesosct
 
 def test_new_servers_have_lost_nothing_while_one_has_data_or_no_agent_has_run(hosts):
     reinstall_the_servers(hosts)
-    assert disasters.lost_with_servers(cluster(), facts_of(hosts))
-    assert not disasters.lost_with_servers(cluster(), facts_of(hosts) | {"m3": server(3, "silent")})
+    assert disasters.detect_reinstalled_servers(cluster(), facts_of(hosts))
+    assert not disasters.detect_reinstalled_servers(cluster(), facts_of(hosts) | {"m3": server(3, "silent")})
     unused = replace(hosts["a1"].facts, mesos=MesosFacts(agent=Configured(runtime="bundled")))
-    assert not disasters.lost_with_servers(cluster(), facts_of(hosts) | {"a1": unused})
+    assert not disasters.detect_reinstalled_servers(cluster(), facts_of(hosts) | {"a1": unused})
 
 
 def test_two_emptied_servers_do_not_start_together(mesosctl, hosts):
@@ -227,7 +227,7 @@ def test_old_tasks_in_the_files_of_a_stopped_agent_are_no_disaster(hosts):
 def backup(mesosctl, monkeypatch):
     """The arguments that restore `STATE`, and what ZooKeeper holds."""
     present = Mock(return_value=STATE)
-    monkeypatch.setattr(trees, "read", present)
+    monkeypatch.setattr(trees, "read_all", present)
     monkeypatch.setattr(restore, "await_tasks", Mock())
     mesosctl(f"backup file {PHRASE}")
     present.return_value = Data({}, {})
@@ -253,7 +253,7 @@ def test_the_last_file_with_apps_outlasts_every_empty_one(command, mesosctl, hos
 
 def test_the_last_file_with_the_key_of_the_authority_is_kept(mesosctl):
     Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
-    vault.keep(cluster())
+    vault.store_vault(cluster())
     mesosctl(f"state export file {PHRASE}")
     shutil.rmtree(cluster().state_dir)
     assert "the new one lacks its authority's key" in mesosctl(f"state export file {PHRASE} -y").err
@@ -283,7 +283,7 @@ def test_restore_releases_a_volume_only_with_consent(resumes, retention, fate, m
 def test_a_marathon_that_keeps_a_volume_is_restarted_once(mesosctl, hosts, backup, monkeypatch):
     hosts["a1"].facts = agent(volumes=(VOLUME, NEW_VOLUME))
     looks = iter([set, lambda volumes: set()])
-    monkeypatch.setattr(orphaned_workloads, "_unreleased", lambda context, volumes, tasks: next(looks)(volumes))
+    monkeypatch.setattr(orphaned_workloads, "_poll_for_release", lambda context, volumes, tasks: next(looks)(volumes))
     assert "Released 1 volume" in mesosctl(f"{RESTORE} -y --accept lost-volumes").out
     assert "restart of marathon" in hosts["m1"].resources
 
@@ -399,7 +399,7 @@ def test_a_survivor_that_lags_releases_volumes_only_with_consent(mesosctl, hosts
 def reinstalled(hosts, survivors):
     """m3 to m5 are up again, as new."""
     for name in ("m3", "m4", "m5"):
-        hosts[name].facts, hosts[name].is_up = assumed("debian"), True
+        hosts[name].facts, hosts[name].is_up = make_typical_facts("debian"), True
 
 
 def test_only_as_many_reinstalled_servers_start_as_the_survivors_need(mesosctl, hosts, reinstalled):

@@ -79,13 +79,13 @@ class Trial:
         self.world.master.strangers.return_value = []
         patch.setattr(fake_hosts, "_apply", noting)
         patch.setattr(socket.socket, "connect", lambda *_: pytest.fail("no host may be contacted"))
-        patch.setattr(Drain, "_plan", lambda drain, *_: Moves(self.world.master.agent(drain._host), (), ()))
+        patch.setattr(Drain, "_make_plan", lambda drain, *_: Moves(self.world.master.agent(drain._host), (), ()))
         patch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
         patch.setattr("mesosctl.operations.upgrade.steps.refuse_upgrade", Mock())
         patch.setattr("mesosctl.clients.residents.UNCHECKED_SECONDS", 0)
         patch.setattr("mesosctl.operations.storage.volume_moves.PREFERRED_SECONDS", 3)
         patch.setattr(replace, "scan", lambda *_: [])
-        patch.setattr(secure, "_give_data", Mock())
+        patch.setattr(secure, "_update_zookeeper_acls", Mock())
 
     def run(self, line=""):
         with pytest.raises(SystemExit) as ended:

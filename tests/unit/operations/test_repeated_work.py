@@ -8,7 +8,7 @@ import pytest
 
 from mesosctl import tasks
 from mesosctl.engine.gather import FactsReader
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.parts import package_removals
 from mesosctl.resources.types import Packages
@@ -19,8 +19,8 @@ from tests.unit.fake_hosts import FakeHosts
 @pytest.mark.parametrize(("line", "exit_code"), [("plan", 2), ("bootstrap -y", 0)])
 def test_the_checks_judge_one_survey_once(cli, monkeypatch, line, exit_code):
     FakeHosts(monkeypatch)
-    judge = Mock(wraps=safety_checks.judge)
-    monkeypatch.setattr(safety_checks, "judge", judge)
+    judge = Mock(wraps=safety_checks.run_checks)
+    monkeypatch.setattr(safety_checks, "run_checks", judge)
     cli(line, exit_code)
     assert judge.call_count == 1
 
@@ -28,11 +28,11 @@ def test_the_checks_judge_one_survey_once(cli, monkeypatch, line, exit_code):
 def test_only_packages_that_the_survey_has_not_found_are_rehearsed(cli, monkeypatch):
     reader = FactsReader("n")
     for line in ("n manager apt", "n apt_packages installed:a config-files:b half-installed:c "):
-        reader.line(line)
-    facts = replace(assumed("debian"), installed_packages=reader.facts().installed_packages)
+        reader.add_line(line)
+    facts = replace(make_typical_facts("debian"), installed_packages=reader.build_facts().installed_packages)
     packages = [Packages(names=(name,), manager="apt") for name in ("a", "a=2", "b", "c", "d")]
     monkeypatch.setattr(tasks, "resources_of", lambda *_: packages)
-    monkeypatch.setattr(package_removals, "foresee", foresee := Mock())
+    monkeypatch.setattr(package_removals, "predict_side_effects", foresee := Mock())
     cluster = load_inventory(Path("inventory.yaml"))
-    package_removals.with_packages(cluster, cluster.hosts[0], facts, Mock())
+    package_removals.add_package_facts(cluster, cluster.hosts[0], facts, Mock())
     assert foresee.call_args.args[1] == packages[1:]

@@ -77,9 +77,9 @@ def test_a_group_selects_its_apps_and_their_secrets_open_with_the_backups_key():
     archive = backup("features.backup")
     (app,) = saved_apps.select(archive.data, (), ["shop"])
     assert not {"version", "versionInfo", "upgradeStrategy"} & app.definition.keys()
-    assert list(comeback.secret_sources(app.definition).values()) == ["shop/password"]
-    assert secrets._value(archive.data, "shop/password", secret_keys.of(archive))
-    assert secrets._value(archive.data, "shop/password", ["another key"]) is None
+    assert list(comeback.find_secret_names(app.definition).values()) == ["shop/password"]
+    assert secrets._decrypt_value(archive.data, "shop/password", secret_keys.extract_keys(archive))
+    assert secrets._decrypt_value(archive.data, "shop/password", ["another key"]) is None
     with pytest.raises(RefusedError, match="no app or pod /sho,"):
         saved_apps.select(archive.data, (), ["/sho"])
 
@@ -96,22 +96,24 @@ def test_an_app_lacks_its_data_unless_the_backup_has_its_volumes():
 def test_data_go_to_their_own_instance_then_to_its_namesake_then_to_any():
     app = saved_app(saved("w", "db-3"), saved("x", "db-1"), saved("a", "db-0"), saved("y", "db-4"))
     users = users_of(resident("a", hostname="db-0"), resident("b", hostname="db-1"), resident("c", hostname="db-2"))
-    plan = refill.plan(app, DB, users, is_new=False)
+    plan = refill.plan_refill(app, DB, users, is_new=False)
     assert targets(plan) == {"a": "a", "x": "b", "w": "c", "y": None}
     assert plan.needs_renaming
 
 
 def test_a_running_instance_gets_the_data_before_a_suspended_one():
-    plan = refill.plan(saved_app(saved("x")), DB, users_of(resident("a", suspended=True), resident("b")), is_new=False)
+    plan = refill.plan_refill(
+        saved_app(saved("x")), DB, users_of(resident("a", suspended=True), resident("b")), is_new=False
+    )
     assert (targets(plan), plan.untouched) == ({"x": "b"}, [stored("a")])
 
 
 def test_only_a_single_volume_may_have_another_name():
     app = saved_app(saved("x", path="old"))
-    assert refill.plan(app, DB, users_of(), is_new=False).names == {"old": "data"}
+    assert refill.plan_refill(app, DB, users_of(), is_new=False).names == {"old": "data"}
     two = {**DB, "container": {"type": "MESOS", "volumes": [VOLUME, {**VOLUME, "containerPath": "log"}]}}
     with pytest.raises(RefusedError, match="has no volume old"):
-        refill.plan(app, two, users_of(), is_new=False)
+        refill.plan_refill(app, two, users_of(), is_new=False)
 
 
 @pytest.mark.parametrize(
@@ -125,18 +127,18 @@ def test_only_a_single_volume_may_have_another_name():
 )
 def test_an_instance_that_cannot_be_filled_now_is_refused(users, message):
     with pytest.raises(RefusedError, match=message):
-        refill.plan(saved_app(saved("a")), DB, users, is_new=False)
+        refill.plan_refill(saved_app(saved("a")), DB, users, is_new=False)
 
 
 def test_an_orphaned_volume_is_never_filled():
     users = users_of(resident("a", suspended=True), orphans=("db#data#a",))
-    plan = refill.plan(saved_app(saved("a")), DB, users, is_new=False)
+    plan = refill.plan_refill(saved_app(saved("a")), DB, users, is_new=False)
     assert (targets(plan), plan.stranded) == ({"a": None}, list(users.residents))
 
 
 def test_giving_up_the_volume_of_a_lost_host_must_be_accepted():
     users = replace(users_of(resident("a")), holdings=())
-    filling = refill.plan(saved_app(saved("a")), DB, users, is_new=False)
+    filling = refill.plan_refill(saved_app(saved("a")), DB, users, is_new=False)
     assert (targets(filling), filling.lost, filling.replacements) == ({"a": "a"}, list(users.residents), [])
     plan = RestoreAppsPlan(apps=[AppPlan(saved=saved_app(saved("a")), definition=DB, refill=filling)])
     assert refusals(plan) == ["lost-volumes"]
@@ -145,7 +147,7 @@ def test_giving_up_the_volume_of_a_lost_host_must_be_accepted():
 def test_with_an_earlier_marathon_an_app_whose_host_is_lost_must_be_suspended_first():
     def plan(**state):
         users = replace(users_of(resident("a", **state)), holdings=())
-        return refill.plan(saved_app(saved("a")), DB, users, is_new=False, can_start_over=False)
+        return refill.plan_refill(saved_app(saved("a")), DB, users, is_new=False, can_start_over=False)
 
     with pytest.raises(RefusedError, match="mesosctl app scale /db 0"):
         plan()
@@ -154,11 +156,11 @@ def test_with_an_earlier_marathon_an_app_whose_host_is_lost_must_be_suspended_fi
 
 
 def test_an_app_counts_as_unfinished_only_until_it_has_run():
-    waiting, never_run = comeback.of_missing(dict(DB), (), is_never_root=True).suspended, resident("a", stopped=True)
+    waiting, never_run = comeback.make_comeback(dict(DB), (), is_never_root=True).suspended, resident("a", stopped=True)
     assert comeback.is_unfinished(waiting, [never_run])
     assert not comeback.is_unfinished(waiting, [structs.replace(never_run, incarnation=2)])
     assert not comeback.is_unfinished({**waiting, "labels": {}}, [never_run])
-    assert comeback.of_unfinished(waiting, {"instances": 3}).final == {**DB, "instances": 3, "labels": {}}
+    assert comeback.resume_comeback(waiting, {"instances": 3}).final == {**DB, "instances": 3, "labels": {}}
 
 
 @pytest.mark.parametrize(
@@ -170,7 +172,7 @@ def test_replaced_data_are_kept_or_their_loss_must_be_accepted(room, place, expe
 
 
 def test_an_earlier_marathon_does_not_make_an_app_root_unasked():
-    returning = comeback.of_missing(dict(DB), (), is_never_root=True)
+    returning = comeback.make_comeback(dict(DB), (), is_never_root=True)
     plan = RestoreAppsPlan(apps=[AppPlan(saved=saved_app(), definition=DB, comeback=returning)])
     assert (refusals(plan), refusals(replace(plan, is_marathon_current=False))) == ([], ["gained-rights"])
 
@@ -188,7 +190,7 @@ def test_after_a_failure_an_app_resumes_only_if_no_volume_may_have_changed(monke
     monkeypatch.setattr(refill, "fill_volume", fail)
     streams = Mock(read=lambda number: (chunk for chunk in [b"rows"]))
     data = refill.SavedData(app.volumes, streams, hold_reason="")
-    plan = refill.plan(app, DB, users_of(resident("a")), is_new=False)
+    plan = refill.plan_refill(app, DB, users_of(resident("a")), is_new=False)
 
     with pytest.raises(MesosctlError, match="full"):
         refill.Refill(MagicMock(), plan, data, renames=True).run()

@@ -67,12 +67,12 @@ WITHOUT_CHECKS = ("stop-cluster", "proxy unset", "selinux", "keys", "drain", "un
 def test_nothing_is_written_if_a_check_of_a_written_stage_refuses(line, mesosctl, hosts, monkeypatch):
     """Fake hosts cannot reboot. The recoveries are held to the same rule in their own tests."""
     prepare(line)
-    monkeypatch.setattr("mesosctl.cli.maintain.services.once_settled", Mock())
+    monkeypatch.setattr("mesosctl.cli.maintain.services.wait_until_settled", Mock())
     monkeypatch.setattr("mesosctl.cli.maintain.services.status_table", Mock())
-    monkeypatch.setattr("mesosctl.inspection.status.works", lambda host: True)
+    monkeypatch.setattr("mesosctl.inspection.status.is_host_working", lambda host: True)
     if line == "rollback -y":
         former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], lacks=())
-        monkeypatch.setattr(upgrade, "former", lambda run: former)
+        monkeypatch.setattr(upgrade, "gather_former_version", lambda run: former)
     checks = assert_each_check_stops(f"{line} -o json", mesosctl, hosts)
     assert checks or line.startswith(WITHOUT_CHECKS)
 
@@ -80,7 +80,7 @@ def test_nothing_is_written_if_a_check_of_a_written_stage_refuses(line, mesosctl
 @pytest.mark.parametrize("line", INSTALLING)
 def test_whatever_configures_agents_asks_what_they_have_in_use(line, mesosctl, hosts, monkeypatch):
     prepare(line)
-    monkeypatch.setattr("mesosctl.operations.agents.agent_changes.refusals", lambda context: [DANGER])
+    monkeypatch.setattr("mesosctl.operations.agents.agent_changes.find_agent_refusals", lambda context: [DANGER])
     assert DANGER.text in mesosctl(line, 4).err
     assert hosts.written == []
 
@@ -102,7 +102,9 @@ def test_an_operation_that_is_declined_changes_nothing(line, mesosctl, hosts, ma
 def test_hosts_stay_locked_between_the_runs_of_an_operation(mesosctl, hosts, monkeypatch):
     prepare("--rotate")
     locks = []
-    monkeypatch.setattr(secure, "_give_data", lambda cluster: locks.append({host.lock for host in hosts.values()}))
+    monkeypatch.setattr(
+        secure, "_update_zookeeper_acls", lambda cluster: locks.append({host.lock for host in hosts.values()})
+    )
     mesosctl("secure --rotate -y")
     [record] = audit(mesosctl)
     assert locks == [{record["run"]}] * 3
@@ -115,7 +117,7 @@ def test_an_operation_that_has_lost_a_lock_stops_on_all_hosts(mesosctl, hosts, m
         hosts.written.clear()
 
     prepare("--rotate")
-    monkeypatch.setattr(secure, "_give_data", unlock_one)
+    monkeypatch.setattr(secure, "_update_zookeeper_acls", unlock_one)
     done = mesosctl("secure --rotate -y --parallel 1", 1)
     assert "lost its lock" in done.out + done.err
     assert (hosts.written, hosts.locked) == ([], [])
@@ -323,7 +325,7 @@ def test_check_only_surveys_all_hosts_and_leaves_no_trace(context, hosts):
 
 
 def test_check_only_refuses_before_its_body(context, monkeypatch):
-    monkeypatch.setattr("mesosctl.operations.agents.agent_changes.refusals", lambda context: [DANGER])
+    monkeypatch.setattr("mesosctl.operations.agents.agent_changes.find_agent_refusals", lambda context: [DANGER])
     with pytest.raises(RefusedError, match="danger"), check_only(Bootstrap(), context):
         pytest.fail("the plan was not refused")
 

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inventory.load import load_inventory
-from mesosctl.operations.hosts.while_stopped import deadlines, outages
+from mesosctl.operations.hosts.while_stopped import describe_deadlines, describe_outages
 from mesosctl.tasks.mesos.patience import FOREVER_SECONDS
 from tests.unit.operations.every_operation import hosts, master, mesosctl
 
@@ -31,11 +31,11 @@ def cluster(tmp_path: Path):
 
 
 def facts(**mesos):
-    return replace(assumed("debian"), mesos=MesosFacts(**mesos))
+    return replace(make_typical_facts("debian"), mesos=MesosFacts(**mesos))
 
 
 def test_a_whole_cluster_stops_serving_urls_and_vips(cluster):
-    text = " ".join(outages(cluster, cluster.hosts))
+    text = " ".join(describe_outages(cluster, cluster.hosts))
     assert "The ingress on m2 will stop serving" in text
     assert "VIPs will stop working on a1" in text
     assert "Marathon will start no task" in text
@@ -43,7 +43,7 @@ def test_a_whole_cluster_stops_serving_urls_and_vips(cluster):
 
 
 def test_an_agent_that_stops_alone_has_its_instances_replaced(cluster):
-    text = " ".join(outages(cluster, [cluster.host("a1")]))
+    text = " ".join(describe_outages(cluster, [cluster.host("a1")]))
     assert "The agents on a1 will become unreachable" in text
     assert "ingress" not in text
 
@@ -60,7 +60,9 @@ def test_an_agent_that_stops_alone_has_its_instances_replaced(cluster):
 )
 def test_the_deadline_of_a_task_is_the_one_that_it_started_with(cluster, flag, recorded, deadline):
     agent = Configured(flags={"recovery_timeout": flag} if flag else {})
-    said = deadlines(cluster, cluster.hosts, {"a1": facts(agent=agent, tasks=("t",), recovery_timeouts=recorded)})
+    said = describe_deadlines(
+        cluster, cluster.hosts, {"a1": facts(agent=agent, tasks=("t",), recovery_timeouts=recorded)}
+    )
     assert [line.partition(" without")[0] for line in said] == (
         [f"1 task on a1 will end after {deadline}"] if deadline else []
     )
@@ -76,7 +78,9 @@ def test_the_deadline_of_a_task_is_the_one_that_it_started_with(cluster, flag, r
     ],
 )
 def test_marathon_has_a_deadline_only_while_a_master_leads(cluster, flags, stopping, deadline):
-    said = deadlines(cluster, list(map(cluster.host, stopping)), {"m2": facts(marathon=Configured(flags=flags))})
+    said = describe_deadlines(
+        cluster, list(map(cluster.host, stopping)), {"m2": facts(marathon=Configured(flags=flags))}
+    )
     assert [line.partition(" without")[0] for line in said] == ([deadline] if deadline else [])
 
 

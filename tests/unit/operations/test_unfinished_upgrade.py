@@ -33,13 +33,13 @@ STOPPED = replace(INSTALLED, services=(ServiceState(name="marathon", state="inac
 )
 def test_only_hosts_with_work_left_are_named(canary, other, left):
     hosts = [canary, replace(other, host="m2")]
-    assert [name for problem in unfinished_upgrade.problems(hosts) for name in problem.hosts] == left
-    offers_to_finalize = any("--finalize" in line for line in versions.unfinalized(hosts))
+    assert [name for problem in unfinished_upgrade.find_problems(hosts) for name in problem.hosts] == left
+    offers_to_finalize = any("--finalize" in line for line in versions.format_open_upgrade(hosts))
     assert offers_to_finalize == (not left)
 
 
 def test_it_cannot_be_finalized(cli, monkeypatch):
     hosts = FakeHosts(monkeypatch)
-    monkeypatch.setattr(status, "gather", lambda run: Mock(hosts=[INSTALLED]))
+    monkeypatch.setattr(status, "gather_status", lambda run: Mock(hosts=[INSTALLED]))
     assert "marathon must still restart" in cli("upgrade --finalize -y", ExitCode.REFUSED).err
     assert hosts.written == []

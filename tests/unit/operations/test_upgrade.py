@@ -9,15 +9,15 @@ import pytest
 
 from mesosctl.cli.output import versions
 from mesosctl.errors import RefusedError
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import HostReport, Report, Result, StageResult, Status
-from mesosctl.operations.upgrade.canary import with_canaries
+from mesosctl.operations.upgrade.canary import merge_canary_report
 from mesosctl.operations.upgrade.steps import (
     Former,
-    canaries,
-    meant_to_run,
-    not_working,
+    choose_canaries,
+    find_broken_services,
+    find_services_meant_to_run,
     refuse_unfinalized,
     refuse_upgrade,
 )
@@ -43,7 +43,7 @@ def first(hosts: list[Host], *, leader: str = "", begun: str = "") -> list[str]:
         )
         for each in hosts
     }
-    return [each.name for each in canaries(hosts, found)]
+    return [each.name for each in choose_canaries(hosts, found)]
 
 
 def test_one_host_with_all_roles_goes_first_and_does_not_lead() -> None:
@@ -72,20 +72,20 @@ def test_a_service_has_to_do_what_it_did_before() -> None:
         agent("active", registered=False),
         agent("activating", registered=False),
     )
-    assert not not_working(works, works)
-    assert not_working(works, idle) == not_working(works, exits) == ["mesos-agent"]
-    assert not_working(works, HostStatus(host="h1")) == ["mesos-agent"], "the host does not respond"
-    assert not not_working(idle, exits), "it did not work before either"
+    assert not find_broken_services(works, works)
+    assert find_broken_services(works, idle) == find_broken_services(works, exits) == ["mesos-agent"]
+    assert find_broken_services(works, HostStatus(host="h1")) == ["mesos-agent"], "the host does not respond"
+    assert not find_broken_services(idle, exits), "it did not work before either"
 
 
 def test_a_rollback_starts_what_keeps_exiting_and_not_what_was_stopped() -> None:
-    assert meant_to_run([agent("activating", registered=False)]) == {"h1": {"mesos-agent"}}
-    assert meant_to_run([agent("inactive", registered=False)]) == {"h1": frozenset()}
+    assert find_services_meant_to_run([agent("activating", registered=False)]) == {"h1": {"mesos-agent"}}
+    assert find_services_meant_to_run([agent("inactive", registered=False)]) == {"h1": frozenset()}
 
 
 def test_an_upgrade_adds_no_services() -> None:
     declared = Cluster(name="c", hosts=(host("h1"),), path=Path("inventory.yaml"), state_dir=Path("state"))
-    facts = replace(assumed("debian"), enabled=SERVICES)
+    facts = replace(make_typical_facts("debian"), enabled=SERVICES)
     refuse_upgrade(declared, {"h1": facts})
     with pytest.raises(RefusedError, match="h1: marathon not installed yet"):
         refuse_upgrade(declared, {"h1": replace(facts, enabled=SERVICES - {"marathon"})})
@@ -108,7 +108,7 @@ def test_the_summary_counts_the_changes_of_the_first_host() -> None:
             found.hosts[name] = HostReport(host=name, stages=[stage])
         return found
 
-    whole = with_canaries(report(h1=Status.CHANGED, h2=Status.OK), report(h2=Status.CHANGED))
+    whole = merge_canary_report(report(h1=Status.CHANGED, h2=Status.OK), report(h2=Status.CHANGED))
     assert (whole.count(Status.CHANGED), whole.seconds) == (2, 2)
 
 
@@ -117,11 +117,15 @@ def test_status_names_the_versions_of_zookeeper() -> None:
         HostStatus(host=name, standings={Role.ZOOKEEPER: ZooKeeperMember(mode="follower", version=version)})
         for name, version in (("h1", "3.8.0"), ("h2", "3.9.2"))
     ]
-    assert list(versions.present(DECLARED, hosts)) == ["Version of ZooKeeper: 3.8.0 on h1; 3.9.2 on h2"]
+    assert list(versions.format_current_versions(DECLARED, hosts)) == ["Version of ZooKeeper: 3.8.0 on h1; 3.9.2 on h2"]
 
 
 def test_status_does_not_pass_off_the_bundled_runtimes_version_as_one_of_apache_mesos() -> None:
     hosts = [HostStatus(host="h1", version="0.3.0", release="0.3.0-1f0c33e9")]
-    assert list(versions.present(DECLARED, hosts)) == ["Version of Mesos: bundled runtime 0.3.0 (Mesos 1.x API)"]
+    assert list(versions.format_current_versions(DECLARED, hosts)) == [
+        "Version of Mesos: bundled runtime 0.3.0 (Mesos 1.x API)"
+    ]
     hosts = [HostStatus(host="h1", version="1.11.0")]
-    assert list(versions.present(replace(DECLARED, distribution="preinstalled"), hosts)) == ["Version of Mesos: 1.11.0"]
+    assert list(versions.format_current_versions(replace(DECLARED, distribution="preinstalled"), hosts)) == [
+        "Version of Mesos: 1.11.0"
+    ]

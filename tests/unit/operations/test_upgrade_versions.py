@@ -10,13 +10,19 @@ import pytest
 from mesosctl import __version__
 from mesosctl.cli.output import versions
 from mesosctl.errors import RefusedError, UsageError
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosPackages, MesosTarball, Tarball
 from mesosctl.model.report import HostReport, Report, Result, StageResult, Status
 from mesosctl.operations.upgrade import choice
-from mesosctl.operations.upgrade.package_versions import HostPackages, PackageVersion, named, read, turn
+from mesosctl.operations.upgrade.package_versions import (
+    HostPackages,
+    PackageVersion,
+    list_changes_in_stage,
+    read,
+    split_package_version,
+)
 from mesosctl.operations.upgrade.steps import Former, upgrade_steps
 from mesosctl.resources.types import Packages, PackageVersions, Resource, Service
 from mesosctl.tasks.status import HostStatus
@@ -42,8 +48,8 @@ def package(name: str, installed: str, wanted: str, *offered: str) -> PackageVer
 
 
 def test_to_chooses_among_the_packages_that_the_inventory_leaves_open() -> None:
-    assert choice.chosen(of(MesosPackages(("mesos",))), ["1.11.0"]) == {"mesos": "1.11.0"}
-    assert choice.chosen(of("bundled"), ["zookeeper=3.9"]) == {"zookeeper": "3.9"}
+    assert choice.parse_target_versions(of(MesosPackages(("mesos",))), ["1.11.0"]) == {"mesos": "1.11.0"}
+    assert choice.parse_target_versions(of("bundled"), ["zookeeper=3.9"]) == {"zookeeper": "3.9"}
 
 
 @pytest.mark.parametrize(
@@ -56,7 +62,7 @@ def test_to_chooses_among_the_packages_that_the_inventory_leaves_open() -> None:
     ],
 )
 def test_to_agrees_with_the_version_that_is_named_elsewhere(cluster: Cluster, word: str) -> None:
-    assert choice.chosen(cluster, [word]) == {}
+    assert choice.parse_target_versions(cluster, [word]) == {}
 
 
 @pytest.mark.parametrize(
@@ -73,28 +79,28 @@ def test_to_agrees_with_the_version_that_is_named_elsewhere(cluster: Cluster, wo
 )
 def test_where_to_cannot_choose_it_says_what_to_edit(cluster: Cluster, word: str, edit: str) -> None:
     with pytest.raises(UsageError, match=edit):
-        choice.chosen(cluster, [word])
+        choice.parse_target_versions(cluster, [word])
 
 
 def test_a_version_that_no_package_source_has_is_refused() -> None:
     found = {"h1": HostPackages(versions=(package(ZOOKEEPER, "3.8.0-11", "", "3.8.0-12", "3.8.0-11"),))}
     with pytest.raises(RefusedError, match=r"of h1 have no zookeeper 3\.9\n.*3\.8\.0-12, 3\.8\.0-11"):
-        choice.refuse(found, {"zookeeper": "3.9"})
+        choice.refuse_unavailable(found, {"zookeeper": "3.9"})
     with pytest.raises(RefusedError, match=r"the package sources have no zookeeper 3\.9"):
-        choice.refuse({}, {"zookeeper": "3.9"})
-    choice.refuse(found, {})
+        choice.refuse_unavailable({}, {"zookeeper": "3.9"})
+    choice.refuse_unavailable(found, {})
 
 
 def test_no_other_package_is_upgraded() -> None:
     found = HostPackages(versions=(package(ZOOKEEPER, "3.8.0-11", "3.9.3-1", "3.9.3-1"),), besides=("libnetty-java",))
     with pytest.raises(RefusedError, match="libnetty-java"):
-        choice.refuse({"h1": found}, {})
+        choice.refuse_unavailable({"h1": found}, {})
 
 
 def test_operators_are_told_if_there_is_no_way_back() -> None:
     def notes(*offered: str) -> dict[str, list[str]]:
         found = HostPackages(versions=(package(ZOOKEEPER, "3.8.0-11", "3.9.3-1", *offered),))
-        return choice.notes({"h1": found, "h2": found})
+        return choice.collect_warnings({"h1": found, "h2": found})
 
     assert notes("3.9.3-1", "3.8.0-11") == {}
     [(note, hosts)] = notes("3.9.3-1").items()
@@ -115,19 +121,19 @@ def test_operators_are_told_if_there_is_no_way_back() -> None:
 def test_a_package_of_the_inventory_has_a_name_and_maybe_a_version(
     word: str, manager: str, expected: tuple[str, str]
 ) -> None:
-    assert named(word, manager) == expected
+    assert split_package_version(word, manager) == expected
 
 
 def test_the_answer_of_a_host() -> None:
     answer = PrintedValues("x")
     for line in ("version mesos 1.10-1 - 1.11-1 1.10-1", "besides libevent", "unread Failed to fetch x", "end"):
-        answer.line(f"x {line}")
+        answer.add_line(f"x {line}")
     expected = package("mesos", "1.10-1", "", "1.11-1", "1.10-1")
     assert read(answer) == HostPackages(versions=(expected,), besides=("libevent",), unread="Failed to fetch x")
 
 
 def test_packages_change_when_the_first_service_that_runs_from_them_restarts() -> None:
-    cluster, facts = of(MesosPackages(("mesos=1.11.0-2",))), assumed("debian")
+    cluster, facts = of(MesosPackages(("mesos=1.11.0-2",))), make_typical_facts("debian")
     changes = (package("mesos", "1.10.0-1", "1.11.0-2"), package(ZOOKEEPER, "3.8.0-11", "3.8.0-12"))
     found = {"h1": HostPackages(versions=changes)}
     steps = {step.stage.name: step.resources(cluster, HOST, facts) for step in upgrade_steps(found)}
@@ -140,7 +146,7 @@ def test_packages_change_when_the_first_service_that_runs_from_them_restarts() -
     assert "mesos=1.11.0-2" not in [
         name for item in steps["packages"] if isinstance(item, Packages) for name in item.names
     ], "not on all hosts at once"
-    [mesos] = turn("masters", cluster, HOST, facts, found)
+    [mesos] = list_changes_in_stage("masters", cluster, HOST, facts, found)
     assert mesos.notify == ("mesos-master", "mesos-agent")
 
 
@@ -162,23 +168,25 @@ def test_an_upgrade_names_what_changes() -> None:
     cluster = of("bundled", "apache-zookeeper-3.9.3-bin.tar.gz")
     found = {"h1": status("0.1.0", "0.1.0-aaaaaaaa")}
     pending = [("link /opt/mesos/current", "0.2.0-bbbbbbbb"), ("archive /opt/zookeeper", "unpack")]
-    assert [*versions.forward(cluster, plan(*pending), found, {})] == [
+    assert [*versions.format_upgrade_changes(cluster, plan(*pending), found, {})] == [
         "Mesos: 0.1.0 → 0.2.0",
         "ZooKeeper: 3.8.0 → 3.9.3",
     ]
-    assert [*versions.forward(cluster, plan(("file /etc/zookeeper/conf/zoo.cfg", "change")), found, {})] == []
+    assert [
+        *versions.format_upgrade_changes(cluster, plan(("file /etc/zookeeper/conf/zoo.cfg", "change")), found, {})
+    ] == []
 
 
 def test_another_build_of_a_version_is_told_from_it() -> None:
     found = {"h1": status("0.2.0", "0.2.0-bbbbbbbb", former="0.2.0")}
     former = Former(releases={"h1": "0.2.0-aaaaaaaa"}, zookeepers={}, packages={}, obstacles=())
-    assert [*versions.way_back(found, former)] == ["Mesos: 0.2.0-bbbbbbbb → 0.2.0-aaaaaaaa"]
+    assert [*versions.format_rollback_changes(found, former)] == ["Mesos: 0.2.0-bbbbbbbb → 0.2.0-aaaaaaaa"]
     same = replace(former, releases={"h1": "0.2.0-bbbbbbbb"}, zookeepers={"h1": "3.8.4"})
-    assert [*versions.way_back(found, same)] == ["ZooKeeper: 3.8.0 → 3.8.4"]
+    assert [*versions.format_rollback_changes(found, same)] == ["ZooKeeper: 3.8.0 → 3.8.4"]
 
 
 def test_a_rollback_says_which_package_stays() -> None:
     packages = {"h1": HostPackages(versions=(package(ZOOKEEPER, "3.9.3-1", "", "3.9.3-1"),))}
     former = Former(releases={"h1": ""}, zookeepers={}, packages=packages, obstacles=())
-    [line] = versions.way_back({"h1": status("", "")}, former)
+    [line] = versions.format_rollback_changes({"h1": status("", "")}, former)
     assert "libzookeeper-java will stay at 3.9.3-1" in line

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.cli.output.tasks_and_volumes import release_lines, to_trash
+from mesosctl.cli.output.tasks_and_volumes import describe_trash_fate, format_released_volumes
 from mesosctl.clients.trash import DeletedEntry, Holdings, Trash
 from mesosctl.clients.volumes import Task
 from mesosctl.facts.mesos import MesosFacts
@@ -77,8 +77,8 @@ def test_no_plan_promises_the_trash_of_a_disk_that_is_too_full(mesosctl, agents,
     plans = (
         mesosctl("volume restore db --replace -n", 2).out,
         mesosctl("volume restore db -y", 4).err,
-        *release_lines(agents.holdings.return_value),
-        *losses.volume_lines(),
+        *format_released_volumes(agents.holdings.return_value),
+        *losses.describe_volumes(),
     )
     assert ["go to the trash" in " ".join(plan.split()) for plan in plans] == [is_promised] * 4
     assert ("may be deleted" in mesosctl("volume list").err) is not is_promised
@@ -97,8 +97,8 @@ def test_every_plan_has_a_caveat_for_the_trash_of_a_filling_disk(mesosctl, agent
         mesosctl("volume restore db --replace -n", 2).out,
         mesosctl("volume restore db -y", 4).err,
         mesosctl("volume restore e1 --to other -n", 2).out,
-        *release_lines(agents.holdings.return_value),
-        *losses.volume_lines(),
+        *format_released_volumes(agents.holdings.return_value),
+        *losses.describe_volumes(),
         restore.trash_caveat("/db"),
     )
     assert ["unless its disk gets 85% full" in " ".join(plan.split()) for plan in plans] == [has_caveat] * 6
@@ -106,8 +106,8 @@ def test_every_plan_has_a_caveat_for_the_trash_of_a_filling_disk(mesosctl, agent
 
 def test_imported_data_may_make_a_disk_a_filling_one():
     volume = live(trash_room=2**30, room_until_filling=1000, trash_limit=0.9)
-    assert to_trash(volume, incoming_bytes=999) == "will go to the trash"
-    assert to_trash(volume, incoming_bytes=1000) == "will go to the trash, unless its disk gets 90% full"
+    assert describe_trash_fate(volume, incoming_bytes=999) == "will go to the trash"
+    assert describe_trash_fate(volume, incoming_bytes=1000) == "will go to the trash, unless its disk gets 90% full"
 
 
 def test_the_list_reports_entries_that_were_deleted_early(mesosctl, agents):
@@ -126,7 +126,7 @@ def test_the_list_reports_entries_that_were_deleted_early(mesosctl, agents):
     [(1000, "will go to the trash"), (2**21, "may be deleted at once"), (None, "take more than 1.0 MB")],
 )
 def test_imported_data_count_against_the_room_for_the_trash(incoming, fate):
-    assert fate in to_trash(live(trash_room=2**20), incoming_bytes=incoming)
+    assert fate in describe_trash_fate(live(trash_room=2**20), incoming_bytes=incoming)
 
 
 @pytest.mark.parametrize(("saved_bytes", "is_kept"), [(400, True), (600, False)])

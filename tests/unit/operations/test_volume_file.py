@@ -63,6 +63,6 @@ def test_an_export_replaces_only_a_tar_file_and_only_once_it_is_complete(tmp_pat
         target.replaces()
     path.write_bytes(plain_tar())
     assert target.replaces()
-    with pytest.raises(MesosctlError, match="No space left"), target.opened():
+    with pytest.raises(MesosctlError, match="No space left"), target.open_for_writing():
         raise OSError(28, "No space left on device")
     assert (list(tmp_path.iterdir()), path.read_bytes()) == ([path], plain_tar())

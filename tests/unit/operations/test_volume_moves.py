@@ -295,8 +295,8 @@ def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world
 
     world.deploy(database())
     instances = (Instance("db.1", "TASK_RUNNING", "a1"), Instance("db.2", "TASK_RUNNING", "a2"))
-    workload = dataclasses.replace(Drain._read(None)["/db"], instances=instances)
-    monkeypatch.setattr(Drain, "_read", lambda drain: {"/db": workload})
+    workload = dataclasses.replace(Drain._fetch_workloads(None)["/db"], instances=instances)
+    monkeypatch.setattr(Drain, "_fetch_workloads", lambda drain: {"/db": workload})
     world.marathon.request = unknown_route
     assert "mesosctl upgrade" in mesosctl("remove a1 -y", 4).err
     Path("inventory.yaml").write_text(INVENTORY + "distribution: preinstalled\n")

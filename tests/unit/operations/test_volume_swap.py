@@ -10,7 +10,7 @@ import pytest
 
 from mesosctl.clients.trash import volume_holders
 from mesosctl.clients.volumes import Volume
-from mesosctl.operations.storage.volume_swap import SET_ASIDE, Swap, host_accounts, place_of_previous
+from mesosctl.operations.storage.volume_swap import SET_ASIDE, Swap, list_host_accounts, place_of_previous
 from tests import needs
 
 pytestmark = pytest.mark.needs(needs.ROOT)
@@ -40,7 +40,7 @@ def files(folder):
 
 
 def received(volume, contents=NEW):
-    swap = Swap.of(volume)
+    swap = Swap.for_volume(volume)
     sh(swap.prepare())
     write(swap.incoming, contents)
     return swap
@@ -109,8 +109,8 @@ def test_the_files_of_the_previous_account_go_to_that_of_this_host(volume):
 
 
 def test_only_commands_and_pods_have_accounts_of_the_host():
-    assert host_accounts({"container": {"type": "DOCKER"}, "user": "db"}, "task") == []
-    assert host_accounts({"containers": [{"user": "root"}, {"user": "db"}, {}]}, "task") == ["db", "task"]
+    assert list_host_accounts({"container": {"type": "DOCKER"}, "user": "db"}, "task") == []
+    assert list_host_accounts({"containers": [{"user": "root"}, {"user": "db"}, {}]}, "task") == ["db", "task"]
 
 
 def test_apaches_state_shows_which_executor_holds_a_volume():

@@ -134,7 +134,7 @@ def test_an_import_checks_the_name_before_it_creates_volumes(
 ):
     volumes = [{"containerPath": name, "mode": "RW", "persistent": {"size": 64}} for name in ("data", "var-log")]
     definition = {"id": "/db", "cmd": "true", "container": {"type": "MESOS", "volumes": volumes}}
-    monkeypatch.setattr(volume_transfer, "_resident_app", lambda *_: definition)
+    monkeypatch.setattr(volume_transfer, "_fetch_resident_definition", lambda *_: definition)
     other = live(app="/other")
     report(agents, other)
     marathon.append(instance(other))

@@ -9,7 +9,7 @@ import pytest
 
 from mesosctl.facts.identity import IdentityFacts
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import authorities
+from mesosctl.model.vault import parse_authorities
 from mesosctl.operations.recovery import recover_vault
 from mesosctl.tasks.common import configuration_directory
 from tests.unit.operations.every_operation import cluster
@@ -34,11 +34,13 @@ def files_of(host):
 def run(mesosctl, hosts, monkeypatch):
     """Runs a command on a secured cluster whose fake hosts report the authorities that they were given."""
     Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
-    monkeypatch.setattr(recover_vault, "_read_hosts", lambda context: {n: files_of(hosts[n]) for n in context.facts})
+    monkeypatch.setattr(
+        recover_vault, "_read_host_files", lambda context: {n: files_of(hosts[n]) for n in context.facts}
+    )
 
     def run(line, code=0):
         for host in hosts.values():
-            trusted = IdentityFacts(authorities=authorities(files_of(host)["ca.pem"]))
+            trusted = IdentityFacts(authorities=parse_authorities(files_of(host)["ca.pem"]))
             host.facts = replace(host.facts, identity=trusted)
         hosts.written.clear()
         return mesosctl(line, code)

@@ -17,10 +17,10 @@ import pytest
 from mesosctl import tasks
 from mesosctl.ansible import agent_logins as ansible_logins
 from mesosctl.clients import endpoints
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.mesos import Configured, LoginFacts, MesosFacts
 from mesosctl.inspection.check import security
-from mesosctl.inventory.initial import initial, targets
+from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.spec import INVENTORY
 from mesosctl.model import Cluster, Keys
@@ -32,7 +32,7 @@ from mesosctl.resources.types import Block, File
 from mesosctl.runtime import tls
 from mesosctl.runtime.authorization import OBJECTS
 from mesosctl.security import vault
-from mesosctl.security.vault_merge import merged
+from mesosctl.security.vault_merge import merge_vaults
 from mesosctl.shared.logins import LoginEntry, parse_logins, verify_password
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.earlier_releases import shared_login
@@ -59,15 +59,15 @@ def declare(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
         lines = "".join(f"  {name}: {text}\n" for name, text in (HOSTS | hosts).items() if text)
         (tmp_path / "inventory.yaml").write_text(f"name: demo\nsecure: true\n{more}hosts:\n{lines}")
         cluster = load_inventory(tmp_path / "inventory.yaml")
-        vault.keep(cluster)
+        vault.store_vault(cluster)
         return cluster
 
     return declare
 
 
 def files(cluster: Cluster, host: str, facts: Facts | None = None) -> dict[str, File]:
-    stages = (tasks.stage("configure"), tasks.stage("monitoring"))
-    facts = facts or assumed("debian")
+    stages = (tasks.get_stage("configure"), tasks.get_stage("monitoring"))
+    facts = facts or make_typical_facts("debian")
     resources = [item for stage in stages for item in tasks.resources_of(stage, cluster, cluster.host(host), facts)]
     return {Path(item.path).name: item for item in resources if isinstance(item, File)}
 
@@ -91,7 +91,7 @@ def accepts(cluster: Cluster, principal: str, password: str) -> bool:
 
 
 def warnings(cluster: Cluster, check: str, facts: dict[str, Facts] | None = None) -> list[str]:
-    results = [each for each in security.findings(cluster, facts or {}) if each.id == check]
+    results = [each for each in security.check_security(cluster, facts or {}) if each.id == check]
     return [f"{each.text}; {each.fix}" for each in results if each.severity is Severity.WARNING]
 
 
@@ -100,7 +100,7 @@ def test_an_agent_only_host_has_no_secret_but_its_own(declare):
     stored = cluster.vault
     secrets = {
         **{name: secret.reveal() for name, secret in cluster.mesos.authentication.credentials.items()},
-        **{name: stored.derived_passwords(name)[0] for name in (METRICS, "agent@a1", "agent@a2")},
+        **{name: stored.derive_passwords(name)[0] for name in (METRICS, "agent@a1", "agent@a2")},
         **{f"key of {name}": each.identity.key for name, each in stored.hosts.items()},
         "zookeeper": stored.zookeeper,
         "seed": stored.generations[0].seed,
@@ -111,11 +111,11 @@ def test_an_agent_only_host_has_no_secret_but_its_own(declare):
 
 def test_mesosctl_shows_an_agent_a_password_that_is_valid_nowhere_else(declare):
     cluster = declare()
-    login = endpoints.agent_login(cluster, "https://192.0.2.2:5051")
+    login = endpoints.find_agent_login(cluster, "https://192.0.2.2:5051")
     hashes = {host: logins(cluster, host, "agent")[login.user].hashes for host in ("a1", "a2")}
     assert [host for host in hashes if any(verify_password(login.password, each) for each in hashes[host])] == ["a1"]
     assert login.password == credential(cluster, "a1")[1]
-    assert endpoints.agent_login(cluster, "https://192.0.2.1:5050") == endpoints.login(cluster)
+    assert endpoints.find_agent_login(cluster, "https://192.0.2.1:5050") == endpoints.find_login(cluster)
 
 
 def test_the_programs_have_only_the_rights_that_they_use(declare):
@@ -126,7 +126,7 @@ def test_the_programs_have_only_the_rights_that_they_use(declare):
     assert kinds(cluster, "a1", "agent") == {"operator": "admin", METRICS: "metrics"}
     assert kinds(cluster, "m1", "marathon") == {METRICS: "metrics"}
     of_prometheus = [file.content for file in files(cluster, "m1").values() if file.group == "prometheus"]
-    assert cluster.vault.derived_passwords(METRICS)[0] in of_prometheus
+    assert cluster.vault.derive_passwords(METRICS)[0] in of_prometheus
     assert cluster.vault.passwords["operator"] not in of_prometheus
 
 
@@ -163,7 +163,7 @@ def test_a_removed_agent_is_refused_even_if_a_new_host_takes_its_name(declare):
 
 def test_an_import_keeps_the_revocations_of_both_machines(declare):
     before, after = declare().vault, declare(a2=None).vault
-    assert merged(before, after, may_replace=False) == merged(after, before, may_replace=False) == after
+    assert merge_vaults(before, after, may_replace=False) == merge_vaults(after, before, may_replace=False) == after
 
 
 def written(cluster: Cluster, host: str, folder: Path) -> dict[str, str]:
@@ -219,7 +219,7 @@ def test_running_programs_refuse_the_certificate_of_a_removed_host(declare, tmp_
 def test_a_rotation_is_needed_after_a_host_with_the_secrets_of_servers_has_left(declare):
     cluster = declare(a2="{address: 192.0.2.3, roles: [agent, marathon]}")
     assert warnings(cluster, "mixed-roles")[0].startswith("tasks run next to servers on a2:")
-    assert [agent_logins.revoked_with(cluster, cluster.host(name)).needs_rotation for name in ("a1", "a2")] == [
+    assert [agent_logins.find_revoked_secrets(cluster, cluster.host(name)).needs_rotation for name in ("a1", "a2")] == [
         False,
         True,
     ]
@@ -227,13 +227,13 @@ def test_a_rotation_is_needed_after_a_host_with_the_secrets_of_servers_has_left(
         [warning] = warnings(later, "agent-secrets")
         assert re.fullmatch("a2 once held .* mesosctl secure --rotate", warning)
     for _ in range(3):
-        vault.advance(cluster)
+        vault.advance_rotation(cluster)
     assert not warnings(declare(a2=None), "agent-secrets")
 
 
 def test_a_rotation_names_the_passwords_that_it_keeps(declare):
-    assert secure.not_rotated(declare()) == []
-    assert secure.not_rotated(declare(CREDENTIALS)) == [
+    assert secure.list_unrotated_passwords(declare()) == []
+    assert secure.list_unrotated_passwords(declare(CREDENTIALS)) == [
         f"mesos.authentication.credentials.{name}" for name in ("jenkins", "alice")
     ]
 
@@ -247,7 +247,7 @@ def test_the_passwords_of_agents_survive_a_release_that_drops_unknown_fields(dec
 
 def state(*, has_logins: bool = False, **login: bool) -> Facts:
     master = Configured(flags={"logins": "master-logins.json"} if has_logins else {})
-    return replace(assumed("debian"), mesos=MesosFacts(master=master, logins=LoginFacts(**login)))
+    return replace(make_typical_facts("debian"), mesos=MesosFacts(master=master, logins=LoginFacts(**login)))
 
 
 OLD_MASTER, NEW_MASTER = state(accepts_shared=True), state(accepts_shared=True, has_logins=True)
@@ -283,8 +283,10 @@ def test_masters_accept_whatever_an_agent_uses_or_may_use(declare, facts, update
 def test_under_ansible_an_agent_keeps_the_shared_credential_until_the_masters_are_updated(declare):
     cluster, principals = declare(), []
     for master in (OLD_MASTER, NEW_MASTER):
-        ansible_logins.note_master(cluster, cluster.host("m1"), master)
-        principals.append(credential(ansible_logins.as_found(cluster, cluster.host("a1"), SHARING), "a1")[0])
+        ansible_logins.mark_master_updated(cluster, cluster.host("m1"), master)
+        principals.append(
+            credential(ansible_logins.keep_shared_login_if_needed(cluster, cluster.host("a1"), SHARING), "a1")[0]
+        )
     assert principals == ["agent", "agent@a1"]
 
 
@@ -315,8 +317,8 @@ def test_requiring_tokens_is_refused_only_if_running_executors_have_none(declare
     flags = agent_flags(cluster, cluster.host("a1"))
     assert flags.pop("authenticate_http_executors") == "true"
     agent = Configured(started=True, flags={name: value for name, value in flags.items() if name not in dropped})
-    facts = {"a1": replace(assumed("debian"), mesos=MesosFacts(agent=agent, tasks=("web.1",)))}
-    assert [refusal.id for refusal in agents.refusals(cluster, facts)] == refused
+    facts = {"a1": replace(make_typical_facts("debian"), mesos=MesosFacts(agent=agent, tasks=("web.1",)))}
+    assert [refusal.id for refusal in agents.find_refusals(cluster, facts)] == refused
 
 
 @pytest.mark.parametrize(
@@ -334,7 +336,7 @@ def test_only_root_can_read_a_flag_that_holds_a_secret(declare, flag, mode):
 def test_check_names_every_option_of_hardening_until_it_is_on(declare, tmp_path):
     advised = "\n".join(warnings(declare(), "hardening-keys"))
     assert [key for key in INVENTORY.keys["hardening"].kind.keys if key not in advised] == []
-    (tmp_path / "new.yaml").write_text(initial("new", targets(["192.0.2.1"]), secure=True))
+    (tmp_path / "new.yaml").write_text(generate_inventory("new", parse_given_hosts(["192.0.2.1"]), secure=True))
     new = load_inventory(tmp_path / "new.yaml")
     assert not warnings(new, "hardening-keys")
     assert master_flags(new, new.hosts[0])["zk_protect_root"] == "true"
@@ -359,7 +361,7 @@ def test_the_restricted_key_runs_only_the_commands_of_the_start_scripts(declare,
     daemon.chmod(0o755)
     cluster = declare(f"hardening: {{restrict_node_key: true}}\nmesos: {{prefix: {tmp_path}}}\n")
     cluster = replace(cluster, keys=Keys(node_public="ssh-ed25519 AAAAC3 nodes"))
-    resources = ssh_keys.resources(cluster, cluster.host("a1"), assumed("debian"))
+    resources = ssh_keys.resources(cluster, cluster.host("a1"), make_typical_facts("debian"))
     [line] = [item.content for item in resources if isinstance(item, Block) and "AAAAC3" in item.content]
     forced = re.fullmatch(r'restrict,from="192.0.2.1",command="(.*)" ssh-ed25519 AAAAC3 nodes\n', line)[1]
     environment = {"SSH_ORIGINAL_COMMAND": command.format(daemon=daemon)}

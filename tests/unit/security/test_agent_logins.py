@@ -48,8 +48,10 @@ def test_remove_says_what_it_revokes(running):
 
 
 def test_recovery_keeps_the_passwords_of_agents_until_the_masters_accept_new_ones(run, monkeypatch):
-    lost, steps = vault.read(state()).derived_passwords("agent@a1"), []
-    monkeypatch.setattr(secure, "_give_data", lambda cluster: steps.append(cluster.vault.derived_passwords("agent@a1")))
+    lost, steps = vault.read(state()).derive_passwords("agent@a1"), []
+    monkeypatch.setattr(
+        secure, "_update_zookeeper_acls", lambda cluster: steps.append(cluster.vault.derive_passwords("agent@a1"))
+    )
     lose_state()
     run("recover secrets -y")
     [old], [new] = lost, steps[-1]

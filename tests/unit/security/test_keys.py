@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.errors import UsageError
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.model import Cluster, Host, Role, Secret
 from mesosctl.model.state import ClusterState
@@ -23,14 +23,14 @@ COLLEAGUE = "ssh-ed25519 AAAAC3colleague mesosctl-c1 bea@desk"
 def operator(state: Path) -> Cluster:
     """The cluster as an operator with that state folder has it, keys made."""
     cluster = Cluster(name="c1", path=state / "inventory.yaml", hosts=(HOST,), state_dir=state)
-    return replace(cluster, keys=keys.ensure(cluster))
+    return replace(cluster, keys=keys.ensure_keys(cluster))
 
 
 def host_with(cluster: Cluster | None = None, *operators: str, **ssh: object) -> Facts:
     """A master that holds the nodes' key of a control machine, and accepts some operators."""
     node_key = cluster.keys.node_private if cluster else None
     facts = SshFacts(operator_keys={"root": operators}, has_node_key=bool(node_key), node_key=node_key, **ssh)  # type: ignore[arg-type]
-    return replace(assumed("debian"), ssh=facts)
+    return replace(make_typical_facts("debian"), ssh=facts)
 
 
 def blocks(cluster: Cluster, facts: Facts) -> dict[str, Block]:
@@ -54,20 +54,20 @@ def test_two_operators_alternate_without_changes(tmp_path: Path) -> None:
 def test_rotation_removes_the_replaced_key_and_no_other(tmp_path: Path) -> None:
     anna = operator(tmp_path)
     old = anna.keys.operator_public
-    keys.stage(anna)
-    rotated = replace(anna, keys=keys.adopt(anna))
-    for cluster in (rotated, replace(rotated, keys=keys.present(rotated))):  # also in every later run
+    keys.stage_rotation(anna)
+    rotated = replace(anna, keys=keys.adopt_staged_keys(anna))
+    for cluster in (rotated, replace(rotated, keys=keys.read_keys(rotated))):  # also in every later run
         block = blocks(cluster, host_with(None, old, COLLEAGUE))["block operator in /root/.ssh/authorized_keys"]
         assert block.content.splitlines() == [COLLEAGUE, rotated.keys.operator_public]
 
 
 def test_a_new_control_machine_takes_the_nodes_key_from_the_masters(tmp_path: Path) -> None:
     anna, bea = operator(tmp_path / "anna"), operator(tmp_path / "bea")
-    seen = keys.shared(bea, {"m1": host_with(anna)}, store=False)
+    seen = keys.merge_keys_from_hosts(bea, {"m1": host_with(anna)}, store=False)
     assert seen.node_public == anna.keys.node_public
-    assert keys.present(bea) == bea.keys, "a plan writes nothing"
-    keys.shared(bea, {"m1": host_with(anna)}, store=True)
-    stored = keys.present(bea)
+    assert keys.read_keys(bea) == bea.keys, "a plan writes nothing"
+    keys.merge_keys_from_hosts(bea, {"m1": host_with(anna)}, store=True)
+    stored = keys.read_keys(bea)
     assert (stored.node_public, stored.operator_public) == (anna.keys.node_public, bea.keys.operator_public)
     assert stored.node_private
     assert anna.keys.node_private
@@ -76,31 +76,31 @@ def test_a_new_control_machine_takes_the_nodes_key_from_the_masters(tmp_path: Pa
 
 def test_the_control_machines_own_nodes_key_counts_if_a_master_has_it(tmp_path: Path) -> None:
     anna, bea = operator(tmp_path / "anna"), operator(tmp_path / "bea")
-    own = replace(assumed("debian"), ssh=SshFacts(has_node_key=True))
-    assert keys.shared(bea, {"m1": host_with(anna), "m2": own}, store=True) == bea.keys
+    own = replace(make_typical_facts("debian"), ssh=SshFacts(has_node_key=True))
+    assert keys.merge_keys_from_hosts(bea, {"m1": host_with(anna), "m2": own}, store=True) == bea.keys
 
 
 def test_a_replaced_nodes_key_never_comes_back(tmp_path: Path) -> None:
     anna = operator(tmp_path)
-    keys.stage(anna)
-    rotated = replace(anna, keys=keys.adopt(anna))
-    assert keys.shared(rotated, {"m1": host_with(anna)}, store=True) == rotated.keys
+    keys.stage_rotation(anna)
+    rotated = replace(anna, keys=keys.adopt_staged_keys(anna))
+    assert keys.merge_keys_from_hosts(rotated, {"m1": host_with(anna)}, store=True) == rotated.keys
 
 
 def test_a_rotation_replaces_the_nodes_key_of_another_control_machine(tmp_path: Path) -> None:
     anna, bea = operator(tmp_path / "anna"), operator(tmp_path / "bea")
-    staged = replace(bea, keys=keys.stage(bea))
-    during = keys.shared(staged, {"m1": host_with(anna)}, store=True).node_public.splitlines()
+    staged = replace(bea, keys=keys.stage_rotation(bea))
+    during = keys.merge_keys_from_hosts(staged, {"m1": host_with(anna)}, store=True).node_public.splitlines()
     assert during[0] == anna.keys.node_public
     assert len(during) == 2
-    after = keys.adopt(bea)
+    after = keys.adopt_staged_keys(bea)
     assert after.node_public == during[1]
-    assert ssh_keys.key_of(anna.keys.node_public) in after.replaced
+    assert ssh_keys.extract_key(anna.keys.node_public) in after.replaced
 
 
 def test_revocation_keeps_other_operators(tmp_path: Path) -> None:
     anna = operator(tmp_path)
-    revoked = replace(anna, keys=keys.revoked(anna))
+    revoked = replace(anna, keys=keys.mark_all_replaced(anna))
     found = blocks(revoked, host_with(anna, anna.keys.operator_public, COLLEAGUE))
     assert found["block operator in /root/.ssh/authorized_keys"].content == f"{COLLEAGUE}\n"
     assert found["block nodes in /root/.ssh/authorized_keys"].content == ""
@@ -118,8 +118,10 @@ def test_another_operator_can_be_revoked(tmp_path: Path) -> None:
 
 def test_invalid_keys_on_a_master_are_ignored(tmp_path: Path) -> None:
     anna = operator(tmp_path)
-    facts = replace(assumed("debian"), ssh=SshFacts(has_node_key=True, node_key=Secret("the masters", "garbage")))
-    assert keys.shared(anna, {"m1": facts}, store=True) == anna.keys
+    facts = replace(
+        make_typical_facts("debian"), ssh=SshFacts(has_node_key=True, node_key=Secret("the masters", "garbage"))
+    )
+    assert keys.merge_keys_from_hosts(anna, {"m1": facts}, store=True) == anna.keys
 
 
 @pytest.mark.parametrize(
@@ -135,7 +137,7 @@ def test_keys_go_where_sshd_reads_them(path: str, mode: str, owner: str, tmp_pat
 
 def test_the_operators_key_is_for_whoever_logged_in(tmp_path: Path) -> None:
     """~/.ssh/config may name another user than the inventory."""
-    facts = replace(assumed("debian"), ssh=SshFacts(login="ops"))
+    facts = replace(make_typical_facts("debian"), ssh=SshFacts(login="ops"))
     found = blocks(operator(tmp_path), facts)
     assert "block operator in /home/ops/.ssh/authorized_keys" in found
     assert "block operator in /root/.ssh/authorized_keys" not in found
@@ -144,7 +146,8 @@ def test_the_operators_key_is_for_whoever_logged_in(tmp_path: Path) -> None:
 def test_a_key_found_in_two_files_is_listed_once() -> None:
     own = "ssh-ed25519 AAAAown mesosctl-c1"
     assert (
-        ssh_keys.operator_keys((COLLEAGUE, f"{own} anna@desk", COLLEAGUE), own, "") == f"{COLLEAGUE}\n{own} anna@desk"
+        ssh_keys.merge_operator_keys((COLLEAGUE, f"{own} anna@desk", COLLEAGUE), own, "")
+        == f"{COLLEAGUE}\n{own} anna@desk"
     )
 
 
@@ -158,7 +161,7 @@ def test_says_so_if_sshd_reads_no_keys(tmp_path: Path) -> None:
 def test_state_of_an_earlier_release_opens(tmp_path: Path) -> None:
     anna = operator(tmp_path)
     assert not ClusterState(tmp_path).replaced_keys.exists()
-    assert keys.ensure(anna) == anna.keys
+    assert keys.ensure_keys(anna) == anna.keys
 
 
 @pytest.mark.parametrize(
@@ -170,7 +173,7 @@ def test_state_of_an_earlier_release_opens(tmp_path: Path) -> None:
     ],
 )
 def test_the_key_of_a_line_is_the_one_that_sshd_reads(line: str) -> None:
-    assert ssh_keys.key_of(line) == "ssh-ed25519 AAAAreal"
+    assert ssh_keys.extract_key(line) == "ssh-ed25519 AAAAreal"
 
 
 def test_a_machine_with_a_replaced_nodes_key_does_not_install_it(tmp_path: Path) -> None:

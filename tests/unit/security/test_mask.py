@@ -167,7 +167,7 @@ def test_the_audit_log_has_no_password_of_a_command(
     command = ["mesosctl", "exec", "--", "dump", "--password", "st ale", "http://a:stale@b/", pem("OPENSSH"), "x"]
     monkeypatch.setattr("sys.argv", command)
     cluster = Cluster(name="c", hosts=(), path=tmp_path / "i.yaml", state_dir=tmp_path)
-    audit.begin(cluster, Report(run_id="r", cluster="c", action="exec"), mask)
-    (record,) = audit.records(cluster)
+    audit.record_begin(cluster, Report(run_id="r", cluster="c", action="exec"), mask)
+    (record,) = audit.read_runs(cluster)
     key = f"-----BEGIN OPENSSH PRIVATE KEY-----\n{HIDDEN}\n-----END OPENSSH PRIVATE KEY-----\n"
     assert record["command"] == [*command[:5], HIDDEN, f"http://a:{HIDDEN}@b/", key, "x"]

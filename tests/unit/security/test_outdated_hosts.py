@@ -11,7 +11,7 @@ from mesosctl.facts.identity import IdentityFacts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.record import RecordFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
-from mesosctl.model.vault import authorities
+from mesosctl.model.vault import parse_authorities
 from mesosctl.security import vault
 from mesosctl.tasks.safety_checks import authority, zookeeper_state
 from tests.unit.components.ensembles import DATA, NEW, WRITTEN, member
@@ -26,29 +26,29 @@ SERVERS = ("m1", "m2", "m3")
 def steps(mesosctl):
     """The secrets before a rotation, and after each of its steps."""
     Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
-    vault.keep(cluster())
-    steps = [cluster().vault, *(vault.advance(cluster()) for _ in range(3))]
-    vault.finish(cluster())
+    vault.store_vault(cluster())
+    steps = [cluster().vault, *(vault.advance_rotation(cluster()) for _ in range(3))]
+    vault.finish_rotation(cluster())
     return steps
 
 
 def server(secrets):
     login = hashlib.sha256(f"mesos:{secrets.zookeeper}".encode()).hexdigest()
     configured = Configured(started=True, zookeeper=("10.0.0.1:2181",), zk_path="/mesos", login=login)
-    trusted = IdentityFacts(authorities=authorities(secrets.trusted))
+    trusted = IdentityFacts(authorities=parse_authorities(secrets.trusted))
     return replace(member(1, [1, 2, 3]), mesos=MesosFacts(master=configured), identity=trusted)
 
 
 def refusals(facts):
     trusted = {name: host.identity.authorities for name, host in facts.items()}
-    return [*authority.refusals(cluster(), trusted), *zookeeper_state.refusals(cluster(), facts)]
+    return [*authority.find_refusals(cluster(), trusted), *zookeeper_state.find_refusals(cluster(), facts)]
 
 
 def test_a_server_from_before_or_during_a_rotation_is_updated(steps):
     current = dict.fromkeys(SERVERS, server(steps[-1]))
     for earlier in steps[:-1]:
         assert refusals(current | {"m3": server(earlier)}) == []
-    assert authority.behind(cluster(), current | {"m3": server(steps[0])}) == ("m3",)
+    assert authority.find_hosts_behind(cluster(), current | {"m3": server(steps[0])}) == ("m3",)
 
 
 def test_servers_that_have_returned_together_have_the_old_data(steps):

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.record import RecordFacts
 from mesosctl.inventory import edit
@@ -55,7 +55,7 @@ selinux: unmanaged
 
 
 def server(**record):
-    return replace(assumed("debian"), record=RecordFacts(**record))
+    return replace(make_typical_facts("debian"), record=RecordFacts(**record))
 
 
 def test_the_stored_names_stay():
@@ -101,7 +101,7 @@ def test_a_deleted_host_is_listed_again_with_its_settings(text, tmp_path):
 
 
 def test_an_earlier_release_adds_revocations_and_takes_none_back():
-    merged = without_record.with_revocations(
+    merged = without_record.add_server_revocations(
         RECORD, [server(seeds='{"revoked": [["a1", ["aa"], 0]]}'), server(seeds="{")]
     )
     assert [gone.host for gone in merged.revoked] == ["a2", "a1"]
@@ -113,5 +113,5 @@ def test_a_master_that_only_the_configuration_names_is_a_member():
         return replace(server(), mesos=MesosFacts(installed=frozenset({"mesos-master"}), masters=addresses))
 
     masters = [master("192.0.2.11", "192.0.2.12"), master("192.0.2.11", "192.0.2.12", "192.0.2.13")]
-    merged = without_record.with_members(Record(id="3f9c", name="shop"), masters, ["192.0.2.11"])
+    merged = without_record.add_configured_members(Record(id="3f9c", name="shop"), masters, ["192.0.2.11"])
     assert merged.roles == {"192.0.2.12": ("master",)}

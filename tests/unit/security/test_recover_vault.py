@@ -12,7 +12,7 @@ from mesosctl.model import Role
 from mesosctl.operations.access import secure
 from mesosctl.security import vault
 from mesosctl.tasks import identity
-from mesosctl.tasks.safety_checks.authority import out_of_date
+from mesosctl.tasks.safety_checks.authority import check_machine_is_current
 from tests.surface import released
 from tests.surface.documents import fields
 from tests.unit import fake_hosts
@@ -84,7 +84,7 @@ def test_an_inventory_from_before_secure_is_named(run):
 @pytest.mark.parametrize(("lost", "cause"), [("secrets", "secrets"), ("inventory", "identity")])
 def test_status_and_doctor_name_this_machine(lost, cause, run, monkeypatch):
     answer = PrintedValues("n")
-    answer.line(f"n authorities {''.join(cluster().vault.trusted.splitlines())}")
+    answer.add_line(f"n authorities {''.join(cluster().vault.trusted.splitlines())}")
     monkeypatch.setattr(status, "ask", lambda run, *_: {host.name: answer for host in run.hosts})
     assert "This machine" not in run("status", 1).out
     if lost == "secrets":
@@ -101,13 +101,13 @@ def test_status_and_doctor_name_this_machine(lost, cause, run, monkeypatch):
 def test_a_machine_is_current_only_if_its_step_of_a_rotation_leads_on_from_the_hosts(run):
     steps = [cluster()]
     for _ in ROTATION[1:]:
-        vault.advance(cluster())
+        vault.advance_rotation(cluster())
         steps.append(cluster())
     current = {
         (ours, theirs)
         for ours, machine in zip(ROTATION, steps, strict=True)
         for theirs, installed in zip(ROTATION, steps, strict=True)
-        if not out_of_date(machine, {"m1": installed.vault.authorities})
+        if not check_machine_is_current(machine, {"m1": installed.vault.authorities})
     }
     same = {(step, step) for step in ROTATION}
     ahead = {("accepted", "old"), ("used", "accepted"), ("new", "used"), ("new", "accepted")}
@@ -121,7 +121,7 @@ def with_seed(lost):
 
 def test_recovery_keeps_every_password_and_certificate_until_all_hosts_accept_the_new_ones(run, hosts, monkeypatch):
     lost, steps = vault.read(state()), []
-    monkeypatch.setattr(secure, "_give_data", lambda cluster: steps.append(cluster.vault))
+    monkeypatch.setattr(secure, "_update_zookeeper_acls", lambda cluster: steps.append(cluster.vault))
     lose_state()
     run("recover secrets -n", 2)
     assert not state().secrets.exists()
@@ -177,7 +177,7 @@ def test_recovery_with_a_host_down_brings_back_the_passwords_and_continues_later
 def test_recovery_keeps_a_copy_of_secrets_that_are_not_the_clusters(run, hosts):
     lost = vault.read(state())
     lose_state()
-    vault.keep(cluster())
+    vault.store_vault(cluster())
     wrong = state().secrets.read_bytes()
     assert "not those of the cluster" in run("plan", 4).err
     run("recover secrets -y")

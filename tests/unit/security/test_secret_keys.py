@@ -162,7 +162,7 @@ def test_a_backup_takes_the_key_from_the_hosts_and_a_restore_brings_its_own(meso
 def test_a_restore_keeps_the_clusters_other_secrets_and_names_those_that_it_replaces():
     values = {"shop/same": b"1", "shop/changed": b"2", "blog/own": b"3"}
     present = data_of((), {}, {records.SECRET + name: value for name, value in values.items()})
-    nodes = trees.marathon(BACKUP, present)
-    assert trees.secrets(Data({}, nodes)) == values | {"shop/changed": b"1"}
+    nodes = trees.build_marathon_nodes(BACKUP, present)
+    assert trees.list_secrets(Data({}, nodes)) == values | {"shop/changed": b"1"}
     assert all(path.rpartition("/")[0] in nodes for path in nodes if path)
-    assert trees.lost(present, BACKUP).settings == ("secret shop/changed",)
+    assert trees.find_losses(present, BACKUP).settings == ("secret shop/changed",)

@@ -16,7 +16,7 @@ import pytest
 
 from mesosctl.clients import endpoints
 from mesosctl.errors import RefusedError
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts, make_typical_facts
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inspection.doctor import diagnose
 from mesosctl.inspection.status import ClusterStatus
@@ -24,7 +24,7 @@ from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.model import Cluster, Role, Tls
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import authorities
+from mesosctl.model.vault import parse_authorities
 from mesosctl.operations.backup import control_machine
 from mesosctl.resources.types import Command, File
 from mesosctl.runtime.marathon import tls as marathon_tls
@@ -33,13 +33,13 @@ from mesosctl.security import vault
 from mesosctl.settings.mask import Mask
 from mesosctl.shared.logins import parse_logins, verify_password
 from mesosctl.tasks.common import configuration_directory, zookeeper_logins
-from mesosctl.tasks.components import open_ports
+from mesosctl.tasks.components import find_open_ports
 from mesosctl.tasks.marathon import configuration as marathon
-from mesosctl.tasks.marathon.flags import marathon_flags
+from mesosctl.tasks.marathon.flags import build_marathon_flags
 from mesosctl.tasks.mesos import configuration as mesos
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
-from mesosctl.tasks.safety_checks import refusals
-from mesosctl.tasks.safety_checks.authority import out_of_date
+from mesosctl.tasks.safety_checks import find_refusals
+from mesosctl.tasks.safety_checks.authority import check_machine_is_current
 
 INVENTORY = """\
 name: demo
@@ -60,7 +60,7 @@ def inventory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.fixture
 def cluster(inventory: Path) -> Cluster:
     found = load_inventory(inventory)
-    vault.keep(found)
+    vault.store_vault(found)
     return found
 
 
@@ -85,7 +85,7 @@ def greeting(server: ssl.SSLContext, client: ssl.SSLContext, name: str) -> bytes
 
 @pytest.mark.parametrize("name", ["m1", "127.0.0.1"])
 def test_a_master_is_trusted_under_its_name_and_its_address(cluster: Cluster, tmp_path: Path, name: str) -> None:
-    for item in mesos.resources(cluster, cluster.host("m1"), assumed("debian")):
+    for item in mesos.resources(cluster, cluster.host("m1"), make_typical_facts("debian")):
         if isinstance(item, File) and item.path.endswith(".pem"):
             (tmp_path / Path(item.path).name).write_text(item.content)
     folder = configuration_directory(cluster)
@@ -94,14 +94,14 @@ def test_a_master_is_trusted_under_its_name_and_its_address(cluster: Cluster, tm
         {key: value.replace(folder, str(tmp_path)) for key, value in flags.items() if key.isupper()}
     )
     assert found
-    client = ssl.create_default_context(cadata=endpoints.authorities(cluster))
+    client = ssl.create_default_context(cadata=endpoints.get_ca_certificates(cluster))
     assert greeting(found.server, client, name) == b"hello"
     assert greeting(found.server, found.client.context, "127.0.0.1") == b"hello", "masters reach each other"
 
 
 def test_marathon_serves_with_its_keystore(cluster: Cluster, tmp_path: Path) -> None:
     path = tmp_path / "keystore.p12"
-    items = marathon.resources(cluster, cluster.host("m1"), assumed("debian"))
+    items = marathon.resources(cluster, cluster.host("m1"), make_typical_facts("debian"))
     [item] = [item for item in items if isinstance(item, Command)]
     words = item.apply.replace(cluster.marathon.keystore, str(path))
     subprocess.run(["sh", "-c", f"record() {{ :; }}; {words}"], check=True)
@@ -111,7 +111,7 @@ def test_marathon_serves_with_its_keystore(cluster: Cluster, tmp_path: Path) -> 
     assert subprocess.run(check, check=False).returncode == 1, "a key that others can read is written again"
     password = cluster.marathon.flags["ssl_keystore_password"]
     server = marathon_tls.server_context(str(path), password)
-    client = ssl.create_default_context(cadata=endpoints.authorities(cluster))
+    client = ssl.create_default_context(cadata=endpoints.get_ca_certificates(cluster))
     assert greeting(server, client, "m1") == b"hello"
     other = marathon_tls.client_context(str(path), password, ignore_hostname=False)
     assert greeting(server, other, "127.0.0.1") == b"hello", "Marathons forward requests to each other"
@@ -120,7 +120,7 @@ def test_marathon_serves_with_its_keystore(cluster: Cluster, tmp_path: Path) -> 
 def test_executors_of_every_user_can_verify_their_agent(cluster: Cluster) -> None:
     files = {
         item.path: item
-        for item in mesos.resources(cluster, cluster.host("a1"), assumed("debian"))
+        for item in mesos.resources(cluster, cluster.host("a1"), make_typical_facts("debian"))
         if isinstance(item, File)
     }
     authorities = files[agent_flags(cluster, cluster.host("a1"))["LIBPROCESS_SSL_CA_FILE"]]
@@ -128,17 +128,17 @@ def test_executors_of_every_user_can_verify_their_agent(cluster: Cluster) -> Non
 
 
 def test_no_port_is_open_to_all(cluster: Cluster) -> None:
-    assert not open_ports(cluster)
+    assert not find_open_ports(cluster)
 
 
 def test_the_secrets_are_made_once_and_kept_private(inventory: Path, cluster: Cluster) -> None:
     state = ClusterState(cluster.state_dir)
     assert load_inventory(inventory).vault == cluster.vault
     assert {path.stat().st_mode & 0o777 for path in (state.secrets, state.password)} == {0o600}
-    login = endpoints.login(cluster)
+    login = endpoints.find_login(cluster)
     assert login
     assert login.password == state.password.read_text().strip()
-    assert endpoints.login(cluster, Role.MASTER) == login
+    assert endpoints.find_login(cluster, Role.MASTER) == login
 
 
 def test_a_plan_stores_nothing(inventory: Path) -> None:
@@ -147,9 +147,9 @@ def test_a_plan_stores_nothing(inventory: Path) -> None:
 
 def test_secrets_that_another_run_has_made_are_not_replaced(inventory: Path) -> None:
     first, second = load_inventory(inventory), load_inventory(inventory)
-    vault.keep(first)
+    vault.store_vault(first)
     with pytest.raises(RefusedError, match="run this again"):
-        vault.keep(second)
+        vault.store_vault(second)
     assert load_inventory(inventory).vault == first.vault
 
 
@@ -161,7 +161,7 @@ def test_a_certificate_is_replaced_before_it_ends(inventory: Path, cluster: Clus
     found = load_inventory(inventory)
     assert found.host("m1") == cluster.host("m1")
     assert found.host("a1").certificate != cluster.host("a1").certificate
-    vault.keep(found)
+    vault.store_vault(found)
     assert load_inventory(inventory).vault == found.vault
 
 
@@ -194,14 +194,14 @@ def test_the_messages_lead_a_secured_cluster_to_certificates_of_the_user(invento
 
     own_tls = replace(cluster.mesos, tls=Tls(certificate="m1.pem", key="m1.key"))
     changed = replace(cluster, vault=None, mesos=own_tls, zookeeper=replace(cluster.zookeeper, credentials=None))
-    refusal = out_of_date(changed, {"m1": authorities(cluster.vault.trusted)})
+    refusal = check_machine_is_current(changed, {"m1": parse_authorities(cluster.vault.trusted)})
     assert refusal
     assert (refusal.id, "out of date" in refusal.text, section in refusal.fix) == ("cluster-secured", False, True)
 
     login = hashlib.sha256(f"mesos:{cluster.vault.zookeeper}".encode()).hexdigest()
     before = Configured(started=True, zookeeper=("127.0.0.1:2181",), zk_path="/mesos", login=login)
-    facts = {"m1": replace(assumed("debian"), mesos=MesosFacts(master=before))}
-    [refusal] = [problem for problem in refusals(changed, facts) if problem.id == "zookeeper-login"]
+    facts = {"m1": replace(make_typical_facts("debian"), mesos=MesosFacts(master=before))}
+    [refusal] = [problem for problem in find_refusals(changed, facts) if problem.id == "zookeeper-login"]
     assert refusal.fix.startswith("set zookeeper.credentials")
     assert "/usr/local/etc/mesos/zk on a master" in refusal.fix
 
@@ -223,7 +223,7 @@ def test_a_backup_takes_them_to_another_machine(
 ) -> None:
     contents = control_machine.collect(inventory, read(inventory), cluster)
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "other"))
-    control_machine.apply(list(control_machine.changes(contents, inventory)), contents, inventory)
+    control_machine.apply(list(control_machine.plan_import(contents, inventory)), contents, inventory)
     assert load_inventory(inventory).vault == cluster.vault
 
 
@@ -233,15 +233,15 @@ def test_a_machine_without_the_passwords_cannot_replace_them(
     assert cluster.vault
     login = hashlib.sha256(f"mesos:{cluster.vault.zookeeper}".encode()).hexdigest()
     before = Configured(started=True, zookeeper=("127.0.0.1:2181",), zk_path="/mesos", login=login)
-    facts = {"m1": replace(assumed("debian"), mesos=MesosFacts(master=before))}
-    assert "zookeeper-login" not in {each.id for each in refusals(cluster, facts)}
+    facts = {"m1": replace(make_typical_facts("debian"), mesos=MesosFacts(master=before))}
+    assert "zookeeper-login" not in {each.id for each in find_refusals(cluster, facts)}
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "other"))
-    [refused] = [each for each in refusals(load_inventory(inventory), facts) if each.id == "zookeeper-login"]
+    [refused] = [each for each in find_refusals(load_inventory(inventory), facts) if each.id == "zookeeper-login"]
     assert "state import" in refused.fix
 
 
 def files(cluster: Cluster, host: str) -> dict[str, str]:
-    items = mesos.resources(cluster, cluster.host(host), assumed("debian"))
+    items = mesos.resources(cluster, cluster.host(host), make_typical_facts("debian"))
     return {Path(item.path).name: item.content for item in items if isinstance(item, File)}
 
 
@@ -256,7 +256,7 @@ def accepts(cluster: Cluster, principal: str, password: str) -> bool:
 def shown(cluster: Cluster) -> set[tuple[str, str]]:
     """What an agent and mesosctl's commands show to masters."""
     agent = json.loads(files(cluster, "a1")["credential"])
-    login = endpoints.login(cluster, Role.MASTER)
+    login = endpoints.find_login(cluster, Role.MASTER)
     assert login
     return {(agent["principal"], agent["secret"]), (login.user, login.password)}
 
@@ -271,9 +271,9 @@ def is_trusted(server: Cluster, client: Cluster, folder: Path) -> bool:
 @pytest.mark.needs("openssl")
 def test_no_step_of_a_rotation_locks_anybody_out(inventory: Path, cluster: Cluster, tmp_path: Path) -> None:
     steps = [cluster]
-    while len(vault.advance(cluster).generations) > 1:
+    while len(vault.advance_rotation(cluster).generations) > 1:
         steps.append(load_inventory(inventory))
-        vault.keep(steps[-1])
+        vault.store_vault(steps[-1])
     steps.append(load_inventory(inventory))
     assert len(steps) == 4
     for before, after in pairwise(steps):
@@ -289,17 +289,17 @@ def test_no_step_of_a_rotation_locks_anybody_out(inventory: Path, cluster: Clust
 
 
 def test_programs_have_both_logins_for_zookeeper_during_a_rotation(cluster: Cluster, inventory: Path) -> None:
-    vault.advance(cluster)
+    vault.advance_rotation(cluster)
     rotating = load_inventory(inventory)
     assert rotating.vault
     old, new = (each.zookeeper for each in rotating.vault.generations)
     assert files(rotating, "m1")["zk"] == f"zk://mesos:{old}@127.0.0.1:2181/mesos"
     assert files(rotating, "m1")["zk-logins"] == f"mesos:{new}\n"
     path = f"{configuration_directory(rotating)}/zk-logins"
-    for flags in (master_flags, marathon_flags):
+    for flags in (master_flags, build_marathon_flags):
         assert flags(rotating, rotating.host("m1"))["zk_logins"] == path
         assert "zk_logins" not in flags(cluster, cluster.host("m1"))
-    assert marathon_flags(rotating, rotating.host("m1"))["http_logins"].endswith("/http-logins")
+    assert build_marathon_flags(rotating, rotating.host("m1"))["http_logins"].endswith("/http-logins")
     assert files(rotating, "m1")["http-logins"] == f"operator:{rotating.vault.generations[1].passwords['operator']}\n"
     assert new not in Mask(rotating)(f"a line with {new} in it")
 
@@ -309,7 +309,7 @@ def test_the_doctor_names_a_rotation_until_it_is_finished(cluster: Cluster) -> N
         return [cause.id for cause in diagnose(cluster, {}, [], ClusterStatus(hosts=(), healths={}))]
 
     found = []
-    for step in (vault.advance, vault.advance, vault.advance, vault.finish):
+    for step in (vault.advance_rotation, vault.advance_rotation, vault.advance_rotation, vault.finish_rotation):
         step(cluster)
         found.append(causes())
     assert found == [["rotation"]] * 3 + [[]]
@@ -317,7 +317,7 @@ def test_the_doctor_names_a_rotation_until_it_is_finished(cluster: Cluster) -> N
 
 def test_secrets_of_an_earlier_release_have_one_password_for_zookeeper(inventory: Path, cluster: Cluster) -> None:
     state = ClusterState(cluster.state_dir)
-    vault.advance(cluster)
+    vault.advance_rotation(cluster)
     document = json.loads(state.secrets.read_text())
     del document["rotating"]
     for each in document["generations"]:
@@ -335,9 +335,9 @@ def test_a_cluster_on_the_way_requires_nothing_yet(inventory: Path) -> None:
     for flags in (master_flags(cluster, cluster.host("m1")), agent_flags(cluster, cluster.host("a1"))):
         assert flags["LIBPROCESS_SSL_SUPPORT_DOWNGRADE"] == "true"
         assert not [flag for flag in flags if flag.startswith("authenticate")]
-    assert endpoints.urls(cluster) == ["http://127.0.0.1:8080"]
-    assert endpoints.login(cluster, Role.MASTER) is None, "a password must not go over an open connection"
-    assert open_ports(cluster)
+    assert endpoints.list_marathon_urls(cluster) == ["http://127.0.0.1:8080"]
+    assert endpoints.find_login(cluster, Role.MASTER) is None, "a password must not go over an open connection"
+    assert find_open_ports(cluster)
 
 
 @pytest.mark.parametrize("before", ["", "secure: false  # later\n", "secure: moving\n"])
@@ -358,7 +358,7 @@ def running(cluster: Cluster) -> dict[str, Facts]:
     """The facts of hosts that run the services of a cluster, with tasks."""
     its = master_flags(cluster, cluster.host("m1")), agent_flags(cluster, cluster.host("a1"))
     master, agent = (Configured(runtime="bundled", started=True, flags=flags) for flags in its)
-    principal = marathon_flags(cluster, cluster.host("m1")).get("mesos_authentication_principal")
+    principal = build_marathon_flags(cluster, cluster.host("m1")).get("mesos_authentication_principal")
     flags = {"mesos_authentication_principal": principal} if principal else {}
     framework = Configured(
         runtime="bundled",
@@ -367,7 +367,7 @@ def running(cluster: Cluster) -> dict[str, Facts]:
         zk_path="/marathon",
         zookeeper=(f"{cluster.host('m1').address}:2181",),
     )
-    facts = assumed("debian")
+    facts = make_typical_facts("debian")
     return {
         "m1": replace(facts, mesos=MesosFacts(master=master, marathon=framework)),
         "a1": replace(facts, mesos=MesosFacts(agent=agent, tasks=("web.1", "pod.1"), grouped=("pod.1",))),
@@ -380,7 +380,7 @@ def test_a_running_cluster_is_secured_in_two_steps_only(inventory: Path) -> None
         inventory.write_text(INVENTORY.replace("secure: true", f"secure: {value}").replace("127.0.0.1", "192.0.2.1"))
         clusters[value] = load_inventory(inventory)
     refused = {
-        (before, after): {each.id for each in refusals(clusters[after], running(clusters[before]))}
+        (before, after): {each.id for each in find_refusals(clusters[after], running(clusters[before]))}
         for before, after in (("false", "true"), ("false", "moving"), ("moving", "true"))
     }
     assert refused["false", "true"] >= {"agent-tls", "agent-authentication", "framework-authentication"}

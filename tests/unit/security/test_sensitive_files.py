@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Proxy, Zookeeper
 from mesosctl.resources.program import PLAN, Mode, compile_program
@@ -122,7 +122,9 @@ def test_a_password_that_the_inventory_no_longer_names_is_not_shown(
     knowing, guessing = Mask(cluster), Mask(replace(cluster, proxy=Proxy(), zookeeper=Zookeeper()))
     masked = []
     for host in cluster.hosts:
-        for resource in (each for stage in STAGES for each in resources_of(stage, cluster, host, assumed(family))):
+        for resource in (
+            each for stage in STAGES for each in resources_of(stage, cluster, host, make_typical_facts(family))
+        ):
             if isinstance(resource, File | Block) and not resource.secret:
                 shown = guessing(resource.content)
                 assert knowing(shown) == shown, resource.id

@@ -10,4 +10,4 @@ def test_strings_of_any_length_are_found_at_any_position():
     search = Substrings(strings)
     for index, string in enumerate(strings):
         for offset in range(2 * PIECE):
-            assert search.found_in("." * offset + string) == strings[index:]
+            assert search.find_in("." * offset + string) == strings[index:]

@@ -120,7 +120,7 @@ def test_a_clone_revokes_a_dead_host_and_a_stale_machine_keeps_that(team):
 
 
 def test_a_renewal_waits_for_the_key(team, monkeypatch):
-    monkeypatch.setattr("mesosctl.tasks.safety_checks.authority.RENEWED", timedelta(days=900))
+    monkeypatch.setattr("mesosctl.tasks.safety_checks.authority.RENEW_BEFORE_EXPIRY", timedelta(days=900))
     assert "due for renewal" in team.ci.run("plan").text
 
 
@@ -374,7 +374,7 @@ def test_a_revocation_fails_where_sshd_may_still_accept_the_key(team, monkeypatc
     line = "no-pty ssh-rsa AAAAcleo"
     place = KeyPlace(host="s1", account="ops", file="/keys", section=Section.OUTSIDE, line=line, is_accepted=True)
     found = KeySearch(places=[place, replace(place, host="s2", is_accepted=False)], unsearched={"a1": ["eve"]})
-    monkeypatch.setattr(revocation, "search", lambda run, revoked: found)
+    monkeypatch.setattr(revocation, "search_accounts", lambda run, revoked: found)
 
     text = team.anna.run(f"keys revoke --operator '{line}'", 1).text
     assert re.findall(r"(\w+): (key-\w+)", text) == [("s1", "key-accepted"), ("a1", "key-unchecked")]

@@ -13,9 +13,9 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.inventory.load import read
-from mesosctl.model.vault import authorities, fingerprint
+from mesosctl.model.vault import fingerprint, parse_authorities
 from mesosctl.security import vault
-from mesosctl.security.vault_merge import is_up_to
+from mesosctl.security.vault_merge import is_at_least_as_new
 from mesosctl.tasks.record.revision import PASSWORDS
 from tests.conftest import CHANCE
 from tests.unit.team import CONF, SERVERS, Team, inventory
@@ -64,7 +64,7 @@ class SharedCluster(RuleBasedStateMachine):
         yet told the masters, or the certificates that need its key."""
         own, shared = vault.read(machine.state), vault.parse(self.hosts.files("s1")[PASSWORDS].encode())
         issues = len(own.generations) > 1 and own.generations[0] is own.newest and own.signer
-        return issues or not is_up_to(shared, own) or (shared.rotating and not own.rotating)
+        return issues or not is_at_least_as_new(shared, own) or (shared.rotating and not own.rotating)
 
     def every_plan_is_empty(self, last):
         for machine in self.team.machines:
@@ -144,7 +144,7 @@ def revoked(files):
 
 
 def trusted(files):
-    return set(authorities(files.get(f"{CONF}/ca.pem", "")))
+    return set(parse_authorities(files.get(f"{CONF}/ca.pem", "")))
 
 
 def user_revision(files):

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.usefixtures("hosts")
 def hosts(cli, monkeypatch):
     inventory = Path("inventory.yaml")
     inventory.write_text(inventory.read_text() + "secure: true\n")
-    vault.keep(load_inventory(inventory))
+    vault.store_vault(load_inventory(inventory))
     gather = FakeHosts._gather
 
     def with_users(self, cluster, host, execute, **options):
@@ -35,7 +35,7 @@ def hosts(cli, monkeypatch):
         return replace(gather(self, cluster, host, execute, **options), mesos=mesos)
 
     monkeypatch.setattr(FakeHosts, "_gather", with_users)
-    monkeypatch.setattr("mesosctl.tasks.safety_checks.identity.refusals", lambda *_, **__: [])
+    monkeypatch.setattr("mesosctl.tasks.safety_checks.identity.find_refusals", lambda *_, **__: [])
     hosts = FakeHosts(monkeypatch)
     for name in ("m1", "m2", "m3", "a1"):
         hosts[name].facts = replace(hosts[name].facts, mesos=MesosFacts(agent=Configured(flags={"logins": "a"})))

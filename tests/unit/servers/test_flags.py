@@ -31,7 +31,7 @@ from mesosctl.runtime.flags.kinds import (
 )
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.flags.master import MasterFlags
-from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, KINDS, catalogue, unsupported_flags
+from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, KINDS, find_unsupported_flags, load_mesos_flags
 from mesosctl.settings.flags import AGENT_FLAG, MASTER_FLAG
 
 RECORDED = Path(__file__).parents[2] / "golden" / "mesos" / "endpoints"
@@ -193,7 +193,7 @@ def test_names_are_those_of_mesos(flags: type[Flags], program: str) -> None:
         own |= {"enforce_container_mem", "group_users", "image_retention", "task_log_files", "task_log_size"}
         own |= {"check_task_ports", "close_volumes", "confined_users", "private_images", "task_process_limit"}
         own |= {"enforce_container_cpus", "limit_container_swap"}
-    assert {*flags.declarations(), *flags.ACCEPTED, *CLUSTERD_FLAGS} == {*catalogue(program), *own}
+    assert {*flags.declarations(), *flags.ACCEPTED, *CLUSTERD_FLAGS} == {*load_mesos_flags(program), *own}
     assert not set(flags.declarations()) & set(flags.ACCEPTED)
 
 
@@ -212,7 +212,7 @@ WORDS = {
 @pytest.mark.parametrize(("flags", "program"), [(AgentFlags, "agent"), (MasterFlags, "master")])
 def test_the_inventory_knows_what_values_are_refused(flags: type[Flags], program: str) -> None:
     given = REQUIRED if program == "agent" else []
-    for name, kind in catalogue(program).items():
+    for name, kind in load_mesos_flags(program).items():
         if name in flags.ACCEPTED or name in ("help", "version", *CLUSTERD_FLAGS):
             continue
         good, bad = WORDS.get(kind, ("", ""))
@@ -234,7 +234,7 @@ OWN_DEFAULTS = {"agent": {"reconfiguration_policy": "any"}, "master": {}}
 @pytest.mark.parametrize(("flags", "program"), [(AgentFlags, "agent"), (MasterFlags, "master")])
 def test_defaults_are_values_of_their_kind(flags: type[Flags], program: str) -> None:
     defaults = {name: flag.default for name, flag in (flags.accepted_declarations() | flags.declarations()).items()}
-    for name, kind in catalogue(program).items():
+    for name, kind in load_mesos_flags(program).items():
         default = None if name in CLUSTERD_FLAGS else defaults[name]
         if default is not None and kind in KINDS:
             assert KINDS[kind].parse(default) == default, name
@@ -340,5 +340,5 @@ def test_only_flags_that_ask_for_something_missing_are_reported() -> None:
         "isolation": "cgroups/mem, linux/nnp,docker/runtime",
         "launcher_dir": "/opt/mesos",
     }
-    subjects = [subject for _, subject, _ in unsupported_flags("agent", flags)]
+    subjects = [subject for _, subject, _ in find_unsupported_flags("agent", flags)]
     assert subjects == ["`cgroups_limit_swap`", "`linux/nnp` in `isolation`"]

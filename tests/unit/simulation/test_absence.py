@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 from msgspec.structs import replace
 
-from mesosctl.facts import assumed
+from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
@@ -19,7 +19,7 @@ from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.runtime.master.options import MasterOptions
-from mesosctl.tasks.marathon.flags import start_flags
+from mesosctl.tasks.marathon.flags import build_start_flags
 from mesosctl.tasks.mesos.flags import agent_flags, master_flags
 from tests.unit.simulation import executors, masters
 from tests.unit.simulation.agents import Host
@@ -58,7 +58,7 @@ def written_for(inventory: str, folder: Path) -> Timeouts:
     (folder / "inventory.yaml").write_text(inventory)
     cluster = load_inventory(folder / "inventory.yaml")
     (host,) = cluster.hosts
-    marathon = start_flags(cluster, host, assumed("debian"))
+    marathon = build_start_flags(cluster, host, make_typical_facts("debian"))
     return Timeouts.of(agent_flags(cluster, host), master_flags(cluster, host), marathon)
 
 

@@ -21,7 +21,7 @@ from tests.unit.simulation.small_cluster import LIMITS, SETTLE_SECONDS, small_cl
 
 Json = dict[str, Any]
 EXAMPLES = 1000 if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else 60
-LIMIT_OF = {limit.name: LIMITS.of(limit) for limit in MARATHON_LIMITS}
+LIMIT_OF = {limit.name: LIMITS.get_value(limit) for limit in MARATHON_LIMITS}
 BYSTANDER = {**at_limits.APP, "id": "/bystander"}
 
 

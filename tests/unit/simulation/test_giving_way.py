@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.runtime.marathon.core.structs import Condition, Goal
-from mesosctl.shared.marathon_model import Group, Setup, app_json, versioned
+from mesosctl.shared.marathon_model import Group, Setup, app_json, stamp_versions
 from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
 from mesosctl.shared.marathon_model.stated_strategy import states_strategy
 from tests.unit.simulation.agents import Host
@@ -103,7 +103,7 @@ def test_a_strategy_is_stated_by_a_file_and_not_by_sending_back_what_marathon_sh
         nonlocal root
         draft = TreeDraft(root, Setup())
         draft.apply(Edit("app", "/web", raw, is_partial=is_partial))
-        root = versioned(root, draft.tree, "2030-01-01T00:00:00.000Z")
+        root = stamp_versions(root, draft.tree, "2030-01-01T00:00:00.000Z")
         return states_strategy(root.apps["/web"])
 
     def shown() -> Json:

@@ -129,7 +129,7 @@ def complete(settings: Settings) -> dict[str, object]:
 def test_read_as_ssh_does(tmp_path: Path, text: str, monkeypatch: pytest.MonkeyPatch) -> None:
     expected = complete(said_by_ssh(written(tmp_path, text), "n1"))
     monkeypatch.setattr(ssh_config.shutil, "which", lambda name: pytest.fail("a process for each host"))
-    assert complete(SshConfiguration(tmp_path / "config").settings("n1")) == expected
+    assert complete(SshConfiguration(tmp_path / "config").find_settings("n1")) == expected
 
 
 LINES = [
@@ -154,13 +154,13 @@ LINES = [
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=50)
 def test_any_lines_are_read_as_ssh_does(tmp_path: Path, lines: list[str]) -> None:
     file = written(tmp_path, "\n".join(lines) + "\n")
-    assert complete(SshConfiguration(file).settings("n1")) == complete(said_by_ssh(file, "n1"))
+    assert complete(SshConfiguration(file).find_settings("n1")) == complete(said_by_ssh(file, "n1"))
 
 
 def test_no_proxy_jump_is_not_no_proxy_command(tmp_path: Path) -> None:
     """As OpenSSH 10 has it; older releases differ from each other."""
     file = written(tmp_path, "Host n1\n ProxyJump none\nHost *\n ProxyCommand nc %h %p\n")
-    assert SshConfiguration(file).settings("n1").proxy_command == "nc n1 22"
+    assert SshConfiguration(file).find_settings("n1").proxy_command == "nc n1 22"
 
 
 @pytest.mark.needs("ssh")
@@ -169,7 +169,7 @@ def test_left_to_ssh(tmp_path: Path, text: str) -> None:
     file = written(tmp_path, text)
     configuration = SshConfiguration(file)
     assert configuration.beyond.directive
-    assert complete(configuration.settings("n1")) == complete(said_by_ssh(file, "n1"))
+    assert complete(configuration.find_settings("n1")) == complete(said_by_ssh(file, "n1"))
 
 
 def test_ssh_is_asked_once_for_a_host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -180,10 +180,10 @@ def test_ssh_is_asked_once_for_a_host(tmp_path: Path, monkeypatch: pytest.Monkey
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     configuration = SshConfiguration(written(tmp_path, "CanonicalizeHostname yes\n"))
     with ThreadPoolExecutor(8) as pool:
-        found = list(pool.map(configuration.settings, ["n1", "n2", "n1", "n1", "n2", "n1"]))
+        found = list(pool.map(configuration.find_settings, ["n1", "n2", "n1", "n1", "n2", "n1"]))
     assert {settings.hostname for settings in found} == {"real"}
     assert len((tmp_path / "calls").read_text().splitlines()) == 2
-    configuration.settings("n1", user="ops", port=2022)
+    configuration.find_settings("n1", user="ops", port=2022)
     assert "-l ops -p 2022 -- n1" in (tmp_path / "calls").read_text()
 
 
@@ -192,7 +192,7 @@ def test_without_ssh_the_line_is_named(tmp_path: Path, directive: str, monkeypat
     monkeypatch.setattr(shutil, "which", lambda name: None)
     file = written(tmp_path, f"User a\nHost x\n{directive.replace('RAN', str(tmp_path / 'ran'))}\n User b\n")
     with pytest.raises(MesosctlError, match="not installed") as caught:
-        SshConfiguration(file).settings("n1")
+        SshConfiguration(file).find_settings("n1")
     assert caught.value.where == f"{file} line 3"
     assert not (tmp_path / "ran").exists(), "only ssh itself runs the commands of `Match exec`"
 
@@ -222,19 +222,19 @@ def test_a_bad_line_is_named(tmp_path: Path, text: str, line: int) -> None:
 def test_errors_of_ssh_are_shown(tmp_path: Path) -> None:
     file = written(tmp_path, "User a\nMatch no-such-condition x\n Port 23\n")
     with pytest.raises(MesosctlError, match="line 2") as caught:
-        SshConfiguration(file).settings("n1")
+        SshConfiguration(file).find_settings("n1")
     assert caught.value.where == str(file)
 
 
 @pytest.mark.needs("ssh")
 def test_an_include_that_ssh_would_not_find(tmp_path: Path) -> None:
     """Beside the configuration is not where OpenSSH looks; it is read all the same, as long as ssh is not asked."""
-    assert SshConfiguration(written(tmp_path, "Include included\n")).settings("n1").user == "inner"
+    assert SshConfiguration(written(tmp_path, "Include included\n")).find_settings("n1").user == "inner"
     with pytest.raises(MesosctlError, match="relative Include"):
-        SshConfiguration(written(tmp_path, "Include included\nMatch final all\n Port 23\n")).settings("n1")
+        SshConfiguration(written(tmp_path, "Include included\nMatch final all\n Port 23\n")).find_settings("n1")
 
 
 def test_a_proxy_command_that_passes_a_socket_is_refused_by_name(tmp_path: Path) -> None:
     file = written(tmp_path, "ProxyCommand x %h\nProxyUseFdpass yes\n")
     with pytest.raises(MesosctlError, match="ProxyUseFdpass"):
-        SshConfiguration(file).settings("n1")
+        SshConfiguration(file).find_settings("n1")

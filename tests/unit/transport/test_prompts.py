@@ -25,7 +25,7 @@ class Site:
             return is_right
 
         question = Question(Purpose.LOGIN, "ops")
-        return self.prompts.answer(question, host, works, prompt="Password", is_interrupted=lambda: False)
+        return self.prompts.find_answer(question, host, works, prompt="Password", is_interrupted=lambda: False)
 
     def log_in_everywhere(self):
         with ThreadPoolExecutor(len(HOSTS)) as pool:

@@ -17,7 +17,7 @@ from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Role, Ssh
 from mesosctl.model.addresses import AddressKind, ClusterAddress
-from mesosctl.tasks.marathon.component import Marathons
+from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.mesos.master import Masters
 from mesosctl.tasks.status import HostStatus
 from mesosctl.transport import route
@@ -47,7 +47,7 @@ def ssh_config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def way_to(host: Host, *others: Host, via_ssh: bool = False) -> Way:
     cluster = Cluster(name="test", hosts=(host, *others), path=Path("inventory.yaml"), state_dir=Path("state"))
-    return Routes(cluster, via_ssh=via_ssh).way(host)
+    return Routes(cluster, via_ssh=via_ssh).find_way(host)
 
 
 def server(address: str = "10.0.0.11", ssh: Ssh | None = None, name: str = "m1") -> Host:
@@ -152,7 +152,7 @@ def status_text(folder: Path, inventory: str, capsys: pytest.CaptureFixture[str]
     (folder / "inventory.yaml").write_text(inventory)
     cluster = load_inventory(folder / "inventory.yaml")
     healths = {
-        "marathon": Marathons(leaders=(marathon,), followers=(), missing=(), address="", apps=0, tasks=0),
+        "marathon": MarathonHealth(leaders=(marathon,), followers=(), missing=(), address="", apps=0, tasks=0),
         "masters": Masters(
             leaders=(master,),
             followers=(),
@@ -166,7 +166,7 @@ def status_text(folder: Path, inventory: str, capsys: pytest.CaptureFixture[str]
             tasks=0,
         ),
     }
-    status_table.show(cluster, ClusterStatus(hosts=(HostStatus(host=master),), healths=healths))
+    status_table.show_status(cluster, ClusterStatus(hosts=(HostStatus(host=master),), healths=healths))
     return capsys.readouterr().out
 
 
@@ -177,7 +177,7 @@ BASTION = "ssh: {jump: gate}\n"
 def test_status_prints_a_tunnel_to_the_pages_of_the_leaders(tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(pages, "is_in_use", lambda port: False)
-    monkeypatch.setattr("mesosctl.cli.screen.width", lambda err: 40)
+    monkeypatch.setattr("mesosctl.cli.screen.get_line_width", lambda err: 40)
     text = status_text(tmp_path, LISTS + BASTION, capsys, marathon="m3", master="m2")
     command = "mesosctl ssh m2 -N -L 8080:10.0.0.13:8080 -L 5050:10.0.0.12:5050"
     assert f"\n    {command}\n" in text

@@ -16,8 +16,8 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.parts import key_files as keys
 from mesosctl.transport import TransportError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
-from mesosctl.transport.host_key_scan import HostKeyScan, State, listed, store
-from mesosctl.transport.host_keys import HostKey, Stored, TrustedKeys, judge, parse_key
+from mesosctl.transport.host_key_scan import HostKeyScan, State, list_stored_keys, store
+from mesosctl.transport.host_keys import HostKey, StoredKeys, TrustedKeys, parse_key, verify_host_key
 from mesosctl.transport.session import LineSplitter
 from mesosctl.transport.sudo import Root
 
@@ -41,7 +41,7 @@ def host(name: str = "h", address: str = "192.0.2.1", **ssh: object) -> Host:
 
 
 def endpoint(tmp_path: Path, one: Host, *others: Host) -> SshEndpoint:
-    return Endpoints(cluster(tmp_path, one, *others)).of(one)
+    return Endpoints(cluster(tmp_path, one, *others)).resolve(one)
 
 
 def key(text: str = ED) -> HostKey:
@@ -194,15 +194,15 @@ class TestJudgement:
         (tmp_path / "known").write_text(f"192.0.2.1 {ED}\n")
         (tmp_path / ".ssh/known_hosts").write_text(f"192.0.2.1 {OTHER}\n192.0.2.2 {OTHER}\n")
         trusted = TrustedKeys(tmp_path / "known")
-        assert [k.text for k in trusted.stored(endpoint(tmp_path, host())).keys] == [ED]
-        assert [k.text for k in trusted.stored(endpoint(tmp_path, host(address="192.0.2.2"))).keys] == [OTHER]
+        assert [k.text for k in trusted.look_up(endpoint(tmp_path, host())).keys] == [ED]
+        assert [k.text for k in trusted.look_up(endpoint(tmp_path, host(address="192.0.2.2"))).keys] == [OTHER]
 
     def test_message_names_the_file_even_where_the_loader_has_read_it(self, tmp_path: Path) -> None:
         (tmp_path / "known").write_text(f"\n192.0.2.1 {ED}\n")
         one = Host(name="h", address="192.0.2.1", roles=frozenset(), host_keys=(ED,))
-        stored = TrustedKeys(tmp_path / "known").stored(endpoint(tmp_path, one))
+        stored = TrustedKeys(tmp_path / "known").look_up(endpoint(tmp_path, one))
         with pytest.raises(TransportError) as caught:
-            judge(endpoint(tmp_path, one), stored, key(OTHER))
+            verify_host_key(endpoint(tmp_path, one), stored, key(OTHER))
         assert caught.value.cause == "host-key-changed"
         for part in (key().fingerprint, key(OTHER).fingerprint, f"{tmp_path}/known line 2"):
             assert part in caught.value.what
@@ -212,15 +212,15 @@ class TestJudgement:
     def test_pinned_key_is_corrected_in_the_inventory(self, tmp_path: Path) -> None:
         one = Host(name="h", address="192.0.2.1", roles=frozenset(), host_keys=(ED,))
         with pytest.raises(TransportError, match="host_keys in the inventory"):
-            judge(
+            verify_host_key(
                 endpoint(tmp_path, one),
-                TrustedKeys(tmp_path / "none").stored(endpoint(tmp_path, one)),
+                TrustedKeys(tmp_path / "none").look_up(endpoint(tmp_path, one)),
                 key(OTHER),
             )
 
     def test_unknown(self, tmp_path: Path) -> None:
         with pytest.raises(TransportError) as caught:
-            judge(endpoint(tmp_path, host()), Stored((), ()), key())
+            verify_host_key(endpoint(tmp_path, host()), StoredKeys((), ()), key())
         assert caught.value.cause == "host-key-unknown"
 
 
@@ -251,7 +251,7 @@ class TestStore:
     def test_list(self, tmp_path: Path) -> None:
         one = cluster(tmp_path, host("h", "a", jump="gate"), host("i", "b", jump="gate"))
         store(one, [self.finding("a", ED)])
-        found = {finding.host: finding.state for finding in listed(one, one.hosts)}
+        found = {finding.host: finding.state for finding in list_stored_keys(one, one.hosts)}
         assert found == {"h": "known", "gate": "unknown", "i": "unknown"}
 
     def test_folder_that_cannot_be_used(self, tmp_path: Path) -> None:
@@ -264,8 +264,8 @@ class TestKeys:
     @pytest.mark.needs("ssh-keygen")
     def test_made_once(self, tmp_path: Path) -> None:
         one = cluster(tmp_path)
-        first = keys.ensure(one)
-        assert keys.ensure(one) == first == keys.present(one)
+        first = keys.ensure_keys(one)
+        assert keys.ensure_keys(one) == first == keys.read_keys(one)
         state = ClusterState(one.state_dir)
         for private, public in (
             (state.operator_key, first.operator_public),
@@ -281,27 +281,27 @@ class TestKeys:
 
     def test_lost_public_half_comes_back(self, tmp_path: Path) -> None:
         one = cluster(tmp_path)
-        first = keys.ensure(one)
+        first = keys.ensure_keys(one)
         ClusterState(one.state_dir).operator_public.unlink()
-        assert keys.ensure(one) == first
+        assert keys.ensure_keys(one) == first
 
     def test_rotation(self, tmp_path: Path) -> None:
         one = cluster(tmp_path)
-        old = keys.ensure(one)
-        staged = keys.stage(one)
-        assert keys.stage(one) == staged, "an interrupted rotation goes on with the same keys"
-        assert keys.present(one) == old
+        old = keys.ensure_keys(one)
+        staged = keys.stage_rotation(one)
+        assert keys.stage_rotation(one) == staged, "an interrupted rotation goes on with the same keys"
+        assert keys.read_keys(one) == old
         was, becomes = staged.operator_public.splitlines()
         assert was == old.operator_public
         assert staged.node_private is not None
         assert old.node_private is not None
         assert staged.node_private.reveal() == old.node_private.reveal()
-        new = keys.adopt(one)
+        new = keys.adopt_staged_keys(one)
         assert new.operator_public == becomes
         assert new.node_public == staged.node_public.splitlines()[1]
         assert new.node_private is not None
         assert new.node_private.reveal() != old.node_private.reveal()
-        assert keys.adopt(one) == new, "adopting twice changes nothing"
+        assert keys.adopt_staged_keys(one) == new, "adopting twice changes nothing"
         assert sorted(path.name for path in one.state_dir.iterdir()) == [
             "id_ed25519",
             "id_ed25519.pub",
@@ -312,20 +312,20 @@ class TestKeys:
 
     def test_discard_and_remove(self, tmp_path: Path) -> None:
         one = cluster(tmp_path)
-        old = keys.ensure(one)
-        keys.stage(one)
-        keys.discard(one)
-        assert keys.adopt(one) == old
-        keys.remove(one)
+        old = keys.ensure_keys(one)
+        keys.stage_rotation(one)
+        keys.discard_staged_keys(one)
+        assert keys.adopt_staged_keys(one) == old
+        keys.remove_keys(one)
         assert list(one.state_dir.iterdir()) == []
-        assert keys.present(one).operator_public == ""
+        assert keys.read_keys(one).operator_public == ""
 
     def test_file_that_is_no_key(self, tmp_path: Path) -> None:
         one = cluster(tmp_path)
-        keys.ensure(one)
+        keys.ensure_keys(one)
         ClusterState(one.state_dir).operator_key.write_text("garbage")
         with pytest.raises(MesosctlError, match="id_ed25519"):
-            keys.ensure(one)
+            keys.ensure_keys(one)
 
 
 class TestLines:

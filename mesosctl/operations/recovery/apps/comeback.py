@@ -99,7 +99,7 @@ def is_unfinished(present: Spec, residents: Iterable[Resident]) -> bool:
     return is_labelled and all(resident.stopped and resident.incarnation == 1 for resident in own)
 
 
-def of_unfinished(present: Spec, saved: Spec) -> Comeback:
+def resume_comeback(present: Spec, saved: Spec) -> Comeback:
     """Return the comeback of an app that an interrupted restore has created.
 
     It keeps its `present` definition, in which the operator may have corrected what stopped the first run. Only the
@@ -109,35 +109,35 @@ def of_unfinished(present: Spec, saved: Spec) -> Comeback:
     return Comeback(definition=specs.with_instances(definition, specs.instances_of(saved)), exists=True)
 
 
-def of_missing(saved: Spec, others: Iterable[Spec], *, is_never_root: bool) -> Comeback:
+def make_comeback(saved: Spec, others: Iterable[Spec], *, is_never_root: bool) -> Comeback:
     """Return the comeback of a missing app, from its `saved` definition.
 
     Marathon gives the service ports of a destroyed app to the next new one. Ports that now belong to one of the
     `others` are therefore set to 0 in `saved`, unless the app has `requirePorts`.
     """
-    used = {holder[field] for other in others for holder, field in _service_ports(other)}
+    used = {holder[field] for other in others for holder, field in _find_service_ports(other)}
     taken = []
-    for holder, field in _service_ports(saved):
+    for holder, field in _find_service_ports(saved):
         if holder[field] in used and not saved.get("requirePorts"):
             taken.append(holder[field])
             holder[field] = 0
     return Comeback(definition=saved, exists=False, is_never_root=is_never_root, taken_ports=taken)
 
 
-def _service_ports(definition: Spec) -> Iterator[tuple[Spec, str]]:
+def _find_service_ports(definition: Spec) -> Iterator[tuple[Spec, str]]:
     """Yield each part of the definition that has a service port, with the name of the field that holds it."""
     mappings = (definition.get("container") or {}).get("portMappings") or ()
     yield from ((port, "port") for port in definition.get("portDefinitions") or () if port.get("port"))
     yield from ((mapping, "servicePort") for mapping in mappings if mapping.get("servicePort"))
 
 
-def secret_sources(definition: Spec) -> dict[str, str]:
+def find_secret_names(definition: Spec) -> dict[str, str]:
     """Return the names of the secrets that a definition uses, by the field path under which Marathon reports them."""
     declared = (definition.get("secrets") or {}).items()
     return {f"/secrets({local})/source": secret_name(secret["source"]) for local, secret in declared}
 
 
-def judge(
+def validate_comebacks(
     connection: ClusterConnection,
     comebacks: Sequence[Comeback],
     groups: Sequence[Spec],
@@ -150,19 +150,19 @@ def judge(
     """
     if not comebacks:
         return Verdict()
-    plan = _release([*groups, *(comeback.final for comeback in comebacks)], WaitOptions()).plan(connection)
+    plan = _make_release([*groups, *(comeback.final for comeback in comebacks)], WaitOptions()).plan(connection)
 
     fields_with_coming_secret = {
         (comeback.id, field)
         for comeback in comebacks
-        for field, name in secret_sources(comeback.definition).items()
+        for field, name in find_secret_names(comeback.definition).items()
         if name in coming_secrets
     }
 
     refusals = tuple(
         finding for finding in plan.verdict.refusals if (finding.id, finding.field) not in fields_with_coming_secret
     )
-    if error := admission.refusal(Verdict(refusals=refusals), command="restore"):
+    if error := admission.make_refusal_error(Verdict(refusals=refusals), command="restore"):
         is_locked = all(finding.code == Code.LOCKED for finding in refusals)
         raise RefusedError(error.what, fix="run this again once it has ended" if is_locked else _OWN_DEFINITION)
 
@@ -170,19 +170,19 @@ def judge(
     return structs.replace(plan.verdict, refusals=(), mistakes=mistakes)
 
 
-def create(connection: ClusterConnection, comebacks: Sequence[Comeback], groups: Sequence[Spec]) -> None:
+def create_suspended(connection: ClusterConnection, comebacks: Sequence[Comeback], groups: Sequence[Spec]) -> None:
     """Create the missing groups, and the missing apps without instances."""
     if definitions := [*groups, *(comeback.suspended for comeback in comebacks if not comeback.exists)]:
-        _apply(connection, _release(definitions, WaitOptions(stable=0)), lambda event: None)
+        _apply_release(connection, _make_release(definitions, WaitOptions(stable=0)), lambda event: None)
 
 
-def start(connection: ClusterConnection, comebacks: Sequence[Comeback], emit: EmitAppEvent) -> None:
+def start_apps(connection: ClusterConnection, comebacks: Sequence[Comeback], emit: EmitAppEvent) -> None:
     """Start the apps in the order of their dependencies, and wait until they work."""
     if definitions := [comeback.final for comeback in comebacks if comeback.obstacle is not Obstacle.NO_AGENT]:
-        _apply(connection, _release(definitions, WaitOptions()), emit)
+        _apply_release(connection, _make_release(definitions, WaitOptions()), emit)
 
 
-def _release(definitions: Sequence[Spec], options: WaitOptions) -> ApplyApps:
+def _make_release(definitions: Sequence[Spec], options: WaitOptions) -> ApplyApps:
     """Return the operation that applies these definitions.
 
     A failure is not rolled back, because there is no better version to return to.
@@ -195,7 +195,7 @@ def _release(definitions: Sequence[Spec], options: WaitOptions) -> ApplyApps:
     )
 
 
-def _apply(connection: ClusterConnection, release: ApplyApps, emit: EmitAppEvent) -> None:
+def _apply_release(connection: ClusterConnection, release: ApplyApps, emit: EmitAppEvent) -> None:
     plan = release.plan(connection)
     if plan.refusal:
         raise plan.refusal

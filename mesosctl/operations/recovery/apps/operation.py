@@ -20,7 +20,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Host
 from mesosctl.model.secret_keys import SecretKeys
-from mesosctl.operations.apps.admission import finding_text
+from mesosctl.operations.apps.admission import describe_finding
 from mesosctl.operations.apps.events import EmitAppEvent
 from mesosctl.operations.backup import saved_apps, trees
 from mesosctl.operations.backup.contents import Data, SavedVolume
@@ -37,15 +37,15 @@ from mesosctl.operations.recovery.orphaned_workloads import LOST_VOLUMES
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.storage import fill_cost
 from mesosctl.operations.storage.fill_cost import EndangeredEntry, Fill, FillCost
-from mesosctl.operations.storage.volume_data import previous_place
+from mesosctl.operations.storage.volume_data import locate_previous_contents
 from mesosctl.operations.storage.volume_users import VolumeUsers
-from mesosctl.operations.storage.volumes import measured_holdings
+from mesosctl.operations.storage.volumes import measure_holdings
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model import RunSpec, parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.residents import LostVolume, Resident
 from mesosctl.shared.marathon_model.answers.verdict import Code, Verdict
 from mesosctl.shared.marathon_model.job import job_path
-from mesosctl.support.text import some
+from mesosctl.support.text import list_some
 
 UNFINISHED = "The restore is not finished. Run the same command again."
 ELSEWHERE = f"--replace-volume --accept {LOST_VOLUMES}"
@@ -126,7 +126,7 @@ class RestoreAppsPlan(Plan):
     def mismatched_secrets(self) -> list[str]:
         """The secrets of refilled apps that keep a value which differs from the one that they had in the backup."""
         filled = (app for app in self.apps if app.refill)
-        used = {name for app in filled for name in comeback.secret_sources(app.definition).values()}
+        used = {name for app in filled for name in comeback.find_secret_names(app.definition).values()}
         return [secret.name for secret in self.secrets if secret.state is SecretState.DIFFERS and secret.name in used]
 
     def is_within_reach(self, entry: StoredVolume) -> bool:
@@ -173,41 +173,45 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         selected = saved_apps.select(self.data, self.saved.volumes if self.saved else (), self.selection)
         self._require_saved_volumes(selected)
 
-        with closing(ClusterConnection.through_ssh(context.cluster)) as connection:
+        with closing(ClusterConnection.open_through_ssh(context.cluster)) as connection:
             marathon = connection.marathon
-            present = {member.id: member.body for member in specs.members(marathon.group("/"))}
+            present = {member.id: member.body for member in specs.list_group_members(marathon.group("/"))}
             has_volumes = any(app.spec.resident for app in selected)
-            users = VolumeUsers.ask(context, measured_holdings(context) if has_volumes else ())
+            users = VolumeUsers.ask(context, measure_holdings(context) if has_volumes else ())
 
-            comebacks = self._comebacks(selected, present, users)
-            arrival = self._arrival(context, selected, comebacks)
+            comebacks = self._plan_comebacks(selected, present, users)
+            arrival = self._adapt_if_outgrowing(context, selected, comebacks)
             apps = [self._plan_app(context, app, comebacks.get(app.id), present, users, arrival) for app in selected]
             if has_volumes:
                 losses = {loss.app: loss for loss in Residents(marathon).list_lost() if loss.at > self.made}
                 apps = [app if app.refill else replace(app, loss=losses.get(app.saved.id)) for app in apps]
-            groups = [group for group in saved_apps.groups(self.data, self.selection) if group["id"] not in present]
+            groups = [
+                group for group in saved_apps.list_groups(self.data, self.selection) if group["id"] not in present
+            ]
 
-            needed = {name for app in apps for name in comeback.secret_sources(app.definition).values()}
-            compared = secrets.compare(context, marathon, self.data, self.keys, needed)
+            needed = {name for app in apps for name in comeback.find_secret_names(app.definition).values()}
+            compared = secrets.compare_secrets(context, marathon, self.data, self.keys, needed)
             missing = [secret.name for secret in compared if secret.state is SecretState.MISSING]
-            verdict = comeback.judge(connection, [app.comeback for app in apps if app.comeback], groups, missing)
+            verdict = comeback.validate_comebacks(
+                connection, [app.comeback for app in apps if app.comeback], groups, missing
+            )
             is_marathon_current = bool((marathon.settings().setup or {}).get("restores_apps"))
 
         is_pending = bool(groups or missing or any(app.comeback or app.refill for app in apps))
         if not is_pending:
             _require_available(apps)
 
-        cost = fill_cost.estimate(self._fills(context, apps), users.holdings)
+        cost = fill_cost.estimate(self._list_fills(context, apps), users.holdings)
         return RestoreAppsPlan(
             pending=is_pending,
-            question=f"Restore {some([app.id for app in selected], 'in all')}?",
+            question=f"Restore {list_some([app.id for app in selected], 'in all')}?",
             apps=apps,
             groups=groups,
-            jobs=[id for id in trees.jobs(self.data) if is_selected(job_path(id), self.selection)],
+            jobs=[id for id in trees.list_jobs(self.data) if is_selected(job_path(id), self.selection)],
             secrets=compared,
-            previous=_previous_data(context, apps, cost),
+            previous=_list_previous_data(context, apps, cost),
             endangered=cost.endangered,
-            newer=self._newer_data(selected, users),
+            newer=self._find_newer_data(selected, users),
             verdict=verdict,
             arrival=arrival,
             is_marathon_current=is_marathon_current,
@@ -222,12 +226,12 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         lacking = [app.id for app in selected if app.lacks_data and is_selected(app.id, self.replaced)]
         if lacking:
             raise RefusedError(
-                f"the backup lacks the data of {some(lacking, 'in all')}; nothing was changed",
+                f"the backup lacks the data of {list_some(lacking, 'in all')}; nothing was changed",
                 fix="use a complete one that was made with --volumes, or leave out --replace-volume",
             )
         require_matches(with_data, self.replaced, "the selected part of the backup")
 
-    def _comebacks(
+    def _plan_comebacks(
         self, selected: Sequence[SavedApp], present: Mapping[str, Spec], users: VolumeUsers
     ) -> dict[str, Comeback]:
         """Return a comeback for each selected app that is missing, or whose restore is unfinished, by id."""
@@ -236,14 +240,14 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             existing = present.get(app.id)
             # If a group has taken the id, the app counts as missing, and Marathon's validation will refuse it.
             if existing is None or "groups" in existing:
-                comebacks[app.id] = comeback.of_missing(
+                comebacks[app.id] = comeback.make_comeback(
                     app.definition, present.values(), is_never_root=app.is_never_root
                 )
             elif comeback.is_unfinished(existing, users.residents):
-                comebacks[app.id] = comeback.of_unfinished(existing, app.definition)
+                comebacks[app.id] = comeback.resume_comeback(existing, app.definition)
         return comebacks
 
-    def _arrival(
+    def _adapt_if_outgrowing(
         self, context: ClusterReader, selected: Sequence[SavedApp], comebacks: Mapping[str, Comeback]
     ) -> outgrowing.Arrival | None:
         """Return what will differ for the missing apps on this cluster's Mesos, or None if it is the backup's kind.
@@ -251,16 +255,17 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         Apps that exist are left out, because their definitions do not come from the backup.
         """
         arriving = [app for app in selected if app.id in comebacks]
-        if not (arriving and outgrowing.applies(context.cluster, context.facts, self.data)):
+        if not (arriving and outgrowing.is_outgrowing(context.cluster, context.facts, self.data)):
             return None
 
         definitions = [
-            _parsed(comebacks[app.id].definition) if comebacks[app.id].exists else app.spec for app in arriving
+            _parse_definition(comebacks[app.id].definition) if comebacks[app.id].exists else app.spec
+            for app in arriving
         ]
         has_images = any((comebacks[app.id].definition.get("container") or {}).get("docker") for app in arriving)
-        return outgrowing.arrival(
+        return outgrowing.adapt_backup(
             context.cluster,
-            saved_apps.with_only(self.data, definitions),
+            saved_apps.keep_only_definitions(self.data, definitions),
             [volume for app in arriving for volume in app.volumes],
             outgrowing.OldLogins(registries=self.registries if has_images else ()),
         )
@@ -278,7 +283,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         if returning is None:
             return self._plan_existing(context, app, present[app.id], users)
 
-        returning = replace(returning, obstacle=_obstacle(context, app, returning, arrival))
+        returning = replace(returning, obstacle=_find_obstacle(context, app, returning, arrival))
         is_filled = app.instances and returning.obstacle is not Obstacle.NO_AGENT
         filling = _plan_refill(context, app, returning.definition, users, is_new=True) if is_filled else None
         return AppPlan(saved=app, definition=returning.definition, comeback=returning, refill=filling)
@@ -296,18 +301,18 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
                 f"{app.id} is stopped, because the replacement of its data was interrupted",
                 fix=f"to finish it, add --replace-volume {app.id}, with a backup that has its volumes",
             )
-        return AppPlan(saved=app, definition=definition, unavailable=_unavailable(app, users))
+        return AppPlan(saved=app, definition=definition, unavailable=_find_unavailable(app, users))
 
-    def _fills(self, context: ClusterReader, apps: Sequence[AppPlan]) -> Iterator[Fill]:
+    def _list_fills(self, context: ClusterReader, apps: Sequence[AppPlan]) -> Iterator[Fill]:
         """Yield the size of each volume that will be filled, and where it is or may be created."""
         for app in apps:
             if app.refill and self.saved:
                 existing = {item.saved: item.volume.id for item in app.refill.replacements}
-                hosts = fill_cost.possible_hosts(context.cluster, app.definition)
+                hosts = fill_cost.list_possible_hosts(context.cluster, app.definition)
                 for volume in app.saved.volumes:
                     yield Fill(size=self.saved.size_of(volume), volume_id=existing.get(volume, ""), hosts=hosts)
 
-    def _newer_data(self, selected: Sequence[SavedApp], users: VolumeUsers) -> list[StoredVolume]:
+    def _find_newer_data(self, selected: Sequence[SavedApp], users: VolumeUsers) -> list[StoredVolume]:
         """Return the trash entries and ownerless volumes of these apps that may be newer than the backup's data.
 
         If the backup lacks an app's data, they count whatever their age.
@@ -315,18 +320,18 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         since = {app.id: 0.0 if app.lacks_data else self.made for app in selected}
         trash = (entry for agent in users.holdings for entry in agent.trash if entry.app in since)
         trashed = [entry for entry in trash if entry.since is None or entry.since > since[entry.app]]
-        live = (volume for volume in users.volumes() if volume.app in since and not volume.empty)
-        return [*trashed, *(volume for volume in live if users.is_orphaned(volume) or not users.owner(volume))]
+        live = (volume for volume in users.list_valid_volumes() if volume.app in since and not volume.empty)
+        return [*trashed, *(volume for volume in live if users.is_orphaned(volume) or not users.find_owner(volume))]
 
     def check(self, plan: RestoreAppsPlan, context: ClusterReader) -> None:
         """Refuse every loss and risk of the plan that the operator has not accepted."""
         problems = [
-            *(plan.arrival.refusals() if plan.arrival else ()),
-            *_lost_trash(plan),
-            *_lost_data(plan),
-            *_lost_hosts(plan),
-            *_split_data(plan),
-            *(() if plan.is_marathon_current else _too_old(plan)),
+            *(plan.arrival.find_refusals() if plan.arrival else ()),
+            *_check_endangered_trash(plan),
+            *_check_room_for_previous_data(plan),
+            *_check_lost_volumes(plan),
+            *_check_split_data(plan),
+            *(() if plan.is_marathon_current else _check_old_marathon(plan)),
         ]
         refuse(problems, context.accepted)
 
@@ -337,31 +342,31 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
 
     def apply(self, plan: RestoreAppsPlan, context: ClusterWriter) -> Outcome:
         """Set the missing secrets, create the missing apps, fill the volumes, and start the apps."""
-        with closing(ClusterConnection.through_ssh(context.cluster)) as connection:
+        with closing(ClusterConnection.open_through_ssh(context.cluster)) as connection:
             _require_still_missing(connection, plan.comebacks)
             secrets.set_missing(context, connection.marathon, plan.secrets)
             for created in (*plan.groups, *(item.definition for item in plan.comebacks if not item.exists)):
                 context.record_change(f"{created['id']} created")
-            comeback.create(connection, plan.comebacks, plan.groups)
+            comeback.create_suspended(connection, plan.comebacks, plan.groups)
 
-        refills = self._fill(plan, context)
+        refills = self._fill_volumes(plan, context)
 
-        with closing(ClusterConnection.through_ssh(context.cluster)) as connection:
+        with closing(ClusterConnection.open_through_ssh(context.cluster)) as connection:
             for item in plan.comebacks:
                 context.record_change(f"{item.id} applied")
-            comeback.start(connection, plan.comebacks, self.emit)
+            comeback.start_apps(connection, plan.comebacks, self.emit)
         for filling in refills:
             filling.await_return()
 
         if unplaced := [item.id for item in plan.comebacks if item.obstacle is Obstacle.NO_AGENT]:
             raise MesosctlError(
-                f"{some(unplaced, 'in all')}: not restored yet, because the constraints allow none of these agents",
+                f"{list_some(unplaced, 'in all')}: not restored yet, because the constraints allow none of these agents",
                 fix=f"change them, for example with `mesosctl app update {unplaced[0]} 'constraints=[]'`, and run this "
                 "again",
             )
         return Outcome()
 
-    def _fill(self, plan: RestoreAppsPlan, context: ClusterWriter) -> list[Refill]:
+    def _fill_volumes(self, plan: RestoreAppsPlan, context: ClusterWriter) -> list[Refill]:
         """Fill the volumes of one app after the other, and return the refills, with which to wait for the apps."""
         refills = []
         for app in plan.apps:
@@ -375,7 +380,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         return refills
 
 
-def _unavailable(app: SavedApp, users: VolumeUsers) -> list[Resident]:
+def _find_unavailable(app: SavedApp, users: VolumeUsers) -> list[Resident]:
     """Return the app's instances whose volumes no agent reports. Agents are asked only if the backup has volumes."""
     own = (resident for resident in users.residents if resident.app == app.id)
     return [resident for resident in own if app.spec.resident and users.lacks_volumes(resident)]
@@ -388,15 +393,15 @@ def _plan_refill(
 
     Raises RefusedError if they cannot, or if volumes would be given up although no responding agent may run the app.
     """
-    if not _unavailable(app, users):
-        return refill.plan(app, definition, users, is_new=is_new)
+    if not _find_unavailable(app, users):
+        return refill.plan_refill(app, definition, users, is_new=is_new)
 
     with context.apis() as apis:
         can_start_over = Residents(apis.marathon).can_start_over()
-    plan = refill.plan(app, definition, users, is_new=is_new, can_start_over=can_start_over)
+    plan = refill.plan_refill(app, definition, users, is_new=is_new, can_start_over=can_start_over)
 
     silent = {agent.host for agent in users.holdings if agent.error}
-    if plan.lost and silent.issuperset(fill_cost.possible_hosts(context.cluster, definition)):
+    if plan.lost and silent.issuperset(fill_cost.list_possible_hosts(context.cluster, definition)):
         raise RefusedError(
             f"the volume of {app.id} is unavailable, and no agent that responds may take the app; nothing was changed",
             fix=f"add an agent, or change its constraints, for example with `mesosctl app update {app.id} "
@@ -420,23 +425,23 @@ def _require_available(apps: Sequence[AppPlan]) -> None:
             )
 
 
-def _parsed(definition: Spec) -> RunSpec:
+def _parse_definition(definition: Spec) -> RunSpec:
     return parse_pod(definition) if specs.is_pod(definition) else parse_app(definition)
 
 
-def _obstacle(
+def _find_obstacle(
     context: ClusterReader, app: SavedApp, returning: Comeback, arrival: outgrowing.Arrival | None
 ) -> Obstacle | None:
     """Return why a missing app must come back without instances, or None if it can start."""
     if app.lacks_data:
         return Obstacle.NO_DATA
     needs_agent = app.instances or specs.instances_of(returning.definition)
-    if needs_agent and not fill_cost.possible_hosts(context.cluster, returning.definition):
+    if needs_agent and not fill_cost.list_possible_hosts(context.cluster, returning.definition):
         return Obstacle.NO_AGENT
     return Obstacle.OTHER_MESOS if arrival and app.id in arrival.suspended else None
 
 
-def _previous_data(context: ClusterReader, apps: Sequence[AppPlan], cost: FillCost) -> list[PreviousData]:
+def _list_previous_data(context: ClusterReader, apps: Sequence[AppPlan], cost: FillCost) -> list[PreviousData]:
     """Return the contents that the restore will replace in the volumes of existing apps.
 
     The volumes of an app that an interrupted restore has created are left out, because they hold only a copy of the
@@ -446,7 +451,7 @@ def _previous_data(context: ClusterReader, apps: Sequence[AppPlan], cost: FillCo
     return [
         PreviousData(
             volume=volume,
-            place=previous_place(context.cluster, volume),
+            place=locate_previous_contents(context.cluster, volume),
             incoming_bytes=cost.incoming_bytes(volume),
         )
         for volume in cost.replaced
@@ -460,14 +465,16 @@ def _require_still_missing(connection: ClusterConnection, comebacks: Sequence[Co
     A pipeline may have deployed it while the operator was being asked, and that definition must not be replaced.
     """
     missing = {item.id for item in comebacks if not item.exists}
-    if created := sorted(missing.intersection(connection.ids() if missing else ())):
-        raise RefusedError(f"{some(created, 'in all')}: created meanwhile; nothing was changed", fix="run this again")
+    if created := sorted(missing.intersection(connection.list_ids() if missing else ())):
+        raise RefusedError(
+            f"{list_some(created, 'in all')}: created meanwhile; nothing was changed", fix="run this again"
+        )
 
 
 # Refusals, which the operator can override with --accept.
 
 
-def _lost_trash(plan: RestoreAppsPlan) -> Iterator[Problem]:
+def _check_endangered_trash(plan: RestoreAppsPlan) -> Iterator[Problem]:
     for endangered in plan.endangered:
         entry = endangered.entry
         text = f"the trashed volume {entry.entry} of {entry.app or entry.id} may be deleted to make room for the data"
@@ -476,7 +483,7 @@ def _lost_trash(plan: RestoreAppsPlan) -> Iterator[Problem]:
         yield Problem(LOST_VOLUMES, (entry.host,), text, endangered.way_out, may_be_accepted=True)
 
 
-def _lost_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
+def _check_room_for_previous_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
     for previous in plan.previous:
         if not previous.is_kept:
             volume = previous.volume
@@ -489,7 +496,7 @@ def _lost_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
             )
 
 
-def _lost_hosts(plan: RestoreAppsPlan) -> Iterator[Problem]:
+def _check_lost_volumes(plan: RestoreAppsPlan) -> Iterator[Problem]:
     for instance in (instance for app in plan.apps if app.refill for instance in app.refill.lost):
         assert instance.site
         yield Problem(
@@ -501,7 +508,7 @@ def _lost_hosts(plan: RestoreAppsPlan) -> Iterator[Problem]:
         )
 
 
-def _split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
+def _check_split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
     """Yield a refusal for each app that would get a new volume behind a VIP which serves another app's data.
 
     Marathon's other warnings are accepted. This is the only one that depends on what has been deployed since the
@@ -510,15 +517,17 @@ def _split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
     for mistake in plan.verdict.mistakes:
         if mistake.code == Code.SPLIT_DATA:
             fix = "clients would be split between two sets of data. Destroy the other app, or give it another VIP"
-            yield Problem(mistake.code, (), f"{mistake.id}: {finding_text(mistake)}", fix, may_be_accepted=True)
+            yield Problem(mistake.code, (), f"{mistake.id}: {describe_finding(mistake)}", fix, may_be_accepted=True)
 
 
-def _too_old(plan: RestoreAppsPlan) -> Iterator[Problem]:
+def _check_old_marathon(plan: RestoreAppsPlan) -> Iterator[Problem]:
     """Yield a refusal for the never-root marks and for the host names that an old Marathon cannot restore."""
     fix = "upgrade the cluster first: mesosctl upgrade"
     if marked := [item.id for item in plan.comebacks if item.is_never_root]:
-        text = f"this Marathon would let these run as root, which they were kept from: {some(marked, 'in all')}"
+        text = f"this Marathon would let these run as root, which they were kept from: {list_some(marked, 'in all')}"
         yield Problem(outgrowing.GAINED_RIGHTS, (), text, fix, may_be_accepted=True)
     if renamed := [app.saved.id for app in plan.apps if app.refill and app.refill.needs_renaming]:
-        text = f"this Marathon cannot give the instances of these their former host names: {some(renamed, 'in all')}"
+        text = (
+            f"this Marathon cannot give the instances of these their former host names: {list_some(renamed, 'in all')}"
+        )
         yield Problem(outgrowing.LOST_FEATURES, (), text, fix, may_be_accepted=True)

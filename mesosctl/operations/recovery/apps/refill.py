@@ -22,13 +22,13 @@ from mesosctl.clients.errors import NotFound
 from mesosctl.clients.residents import ResidentCrashing, Residents, ResidentTimeout
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inspection.apps.kept_volumes import volume_names
+from mesosctl.inspection.apps.kept_volumes import list_volume_names
 from mesosctl.operations.backup.contents import SavedVolume
 from mesosctl.operations.backup.saved_apps import SavedApp, SavedInstance
 from mesosctl.operations.backup.volumes import PLACING_SECONDS, SavedData
 from mesosctl.operations.context import ClusterWriter
-from mesosctl.operations.storage.volume_data import await_volume, counted, fill_volume
-from mesosctl.operations.storage.volume_moves import hostnames
+from mesosctl.operations.storage.volume_data import await_volume, count_bytes, fill_volume
+from mesosctl.operations.storage.volume_moves import list_agent_hostnames
 from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, WAIT_SECONDS, VolumeUsers
 from mesosctl.shared.marathon_model.answers.residents import Resident
 
@@ -93,7 +93,7 @@ class RefillPlan:
         return any(len(self.assignments) > 1 or not saved.hostname.endswith("-0") for saved in moving)
 
 
-def plan(
+def plan_refill(
     app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool, can_start_over: bool = True
 ) -> RefillPlan:
     """Match the backup's instances with the present ones of the app, and return which volume gets which data.
@@ -105,14 +105,18 @@ def plan(
     if users.obstacle:
         raise RefusedError(users.obstacle.what, where=users.obstacle.where, fix=users.obstacle.fix)
 
-    names = _names(app, volume_names(definition))
-    on_agents = {volume.id: volume for volume in users.volumes()}
+    names = _map_volume_names(app, list_volume_names(definition))
+    on_agents = {volume.id: volume for volume in users.list_valid_volumes()}
     residents = [resident for resident in users.residents if resident.app == app.id]
-    stranded = [resident for resident in residents if set(users.orphans or ()) & set(_volume_ids(resident).values())]
+    stranded = [
+        resident for resident in residents if set(users.orphans or ()) & set(_get_volume_ids(resident).values())
+    ]
     _require_suspended(stranded, "is orphaned")
 
     usable = [resident for resident in residents if resident not in stranded]
-    assignments = _for_new_app(app.instances, usable) if is_new else _for_existing_app(app.instances, usable)
+    assignments = (
+        _assign_for_new_app(app.instances, usable) if is_new else _assign_for_existing_app(app.instances, usable)
+    )
 
     # An instance whose volumes no agent reports gets new ones. An old Marathon has to replace the whole instance.
     lost = [item.target for item in assignments if item.target and users.lacks_volumes(item.target)]
@@ -124,9 +128,9 @@ def plan(
     replacements = []
     for assignment in assignments:
         if assignment.target:
-            replacements += _replacements(assignment.saved, assignment.target, names, on_agents)
+            replacements += _plan_replacements(assignment.saved, assignment.target, names, on_agents)
 
-    own_volume_ids = {id for resident in usable if resident not in lost for id in _volume_ids(resident).values()}
+    own_volume_ids = {id for resident in usable if resident not in lost for id in _get_volume_ids(resident).values()}
     untouched = own_volume_ids - {replacement.volume.id for replacement in replacements}
     return RefillPlan(
         app=app.id,
@@ -139,7 +143,7 @@ def plan(
     )
 
 
-def _names(app: SavedApp, defined: Sequence[str]) -> dict[str, str]:
+def _map_volume_names(app: SavedApp, defined: Sequence[str]) -> dict[str, str]:
     """Map each volume name in the backup to one of the `defined` names. Raises RefusedError if one is missing.
 
     If both sides have a single volume, the names may differ, because an app that was created again may call it
@@ -173,21 +177,21 @@ def _require_suspended(stranded: Sequence[Resident], state: str) -> None:
             )
 
 
-def _for_new_app(saved: Sequence[SavedInstance], added: Sequence[Resident]) -> list[Assignment]:
+def _assign_for_new_app(saved: Sequence[SavedInstance], added: Sequence[Resident]) -> list[Assignment]:
     """Assign the saved instances of an app that the restore creates, in reverse order.
 
     Marathon starts the instances that were added last, so the data of suspended instances must be placed first. `added`
     has the instances that an interrupted run has already added, in that same order.
     """
-    return _matched(saved[::-1], added)
+    return _match_instances(saved[::-1], added)
 
 
-def _for_existing_app(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
+def _assign_for_existing_app(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
     """Assign the saved instances to the app's present ones, and prefer those that are not suspended."""
-    return _matched(saved, sorted(residents, key=lambda resident: resident.suspended))
+    return _match_instances(saved, sorted(residents, key=lambda resident: resident.suspended))
 
 
-def _matched(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
+def _match_instances(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
     """Return an assignment for each saved instance.
 
     Its target is the resident with the same id, or else one with the same host name, or else the first that is still
@@ -208,7 +212,7 @@ def _matched(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> l
     return [Assignment(instance, targets.get(instance.id)) for instance in saved]
 
 
-def _replacements(
+def _plan_replacements(
     saved: SavedInstance, target: Resident, names: Mapping[str, str], on_agents: Mapping[str, StoredVolume]
 ) -> list[Replacement]:
     """Pair each volume of a saved instance with the existing volume of `target` that gets its data.
@@ -222,7 +226,7 @@ def _replacements(
     if target.site is None:
         return []
 
-    ids, replacements = _volume_ids(target), []
+    ids, replacements = _get_volume_ids(target), []
     for volume in saved.volumes:
         name = names[volume.path]
         if name not in ids:
@@ -238,7 +242,7 @@ def _replacements(
     return replacements
 
 
-def _volume_ids(resident: Resident) -> dict[str, str]:
+def _get_volume_ids(resident: Resident) -> dict[str, str]:
     """Return the ids of an instance's volumes, by their names."""
     return {volume.path: volume.id for volume in resident.site.volumes} if resident.site else {}
 
@@ -264,17 +268,17 @@ class Refill:
         try:
             held = self._hold_all()
             for assignment in self._plan.assignments:
-                self._fill(assignment.saved, held[assignment.saved.id])
+                self._fill_instance(assignment.saved, held[assignment.saved.id])
         except BaseException:
             self._resume_if_unchanged()
             raise
-        self._release(list(held.values()))
+        self._release_holds(list(held.values()))
 
     def await_return(self) -> None:
         """Wait until the instances that are meant to run are healthy."""
         app, awaited = self._plan.app, [instance for instance in self._released if not instance.suspended]
         try:
-            with self._residents() as residents:
+            with self._connect_residents() as residents:
                 for instance in awaited:
                     residents.wait_ready(instance.id)
         except (ResidentCrashing, ResidentTimeout) as error:
@@ -291,7 +295,7 @@ class Refill:
         New volumes are created first, so that no running instance is stopped before all instances have their volumes.
         """
         held = {}
-        with self._residents() as residents:
+        with self._connect_residents() as residents:
             # Remove the stranded instances first, or they would count against the app's constraints.
             for instance in self._plan.stranded:
                 assert instance.site
@@ -304,14 +308,14 @@ class Refill:
 
             for number, assignment in enumerate(self._plan.assignments, start=1):
                 if not (assignment.target and assignment.target.site):
-                    held[assignment.saved.id] = self._place(residents, assignment.target, number)
+                    held[assignment.saved.id] = self._create_volumes(residents, assignment.target, number)
 
             placed = {item.saved.id: item.target for item in self._plan.assignments if item.target and item.target.site}
             for instance in placed.values():
-                self._stop(residents, instance)
+                self._stop_instance(residents, instance)
             for id, instance in placed.items():
                 held[id] = residents.wait(instance.id, _is_stopped, "stopped")
-                if _volume_ids(held[id]) != _volume_ids(instance):
+                if _get_volume_ids(held[id]) != _get_volume_ids(instance):
                     raise MesosctlError(f"the volumes of {instance.app} have just changed", fix="run this again")
         return held
 
@@ -322,7 +326,7 @@ class Refill:
         if not _is_out_of_service(instance):
             self._context.events.say(f"Waiting until the master has lost sight of {app} on {host}")
             try:
-                with self._residents(NOTICE_SECONDS) as impatient:
+                with self._connect_residents(NOTICE_SECONDS) as impatient:
                     impatient.wait(instance.id, _is_out_of_service, "unreachable")
             except ResidentTimeout:
                 raise MesosctlError(
@@ -335,7 +339,7 @@ class Refill:
         self._context.record_change(f"volumes of {instance.id} given up")
         residents.start_over(instance.id, host, HOLD)
 
-    def _place(self, residents: Residents, instance: Resident | None, number: int) -> Resident:
+    def _create_volumes(self, residents: Residents, instance: Resident | None, number: int) -> Resident:
         """Hold the instance, or add a held one if it is None, and return it once Marathon has created its volumes.
 
         `number` is its position among the assignments, for the message.
@@ -351,7 +355,7 @@ class Refill:
             instance = residents.add(app, HOLD, seconds=None)
 
         try:
-            with self._residents(PLACING_SECONDS) as impatient:
+            with self._connect_residents(PLACING_SECONDS) as impatient:
                 return impatient.wait(instance.id, _is_stopped, "placed")
         except ResidentTimeout:
             raise MesosctlError(
@@ -359,7 +363,7 @@ class Refill:
                 fix=f"check the agents' free resources, and its constraints: `mesosctl app update {app}` changes them",
             ) from None
 
-    def _stop(self, residents: Residents, instance: Resident) -> None:
+    def _stop_instance(self, residents: Residents, instance: Resident) -> None:
         assert instance.site
         if not instance.stopped:
             self._context.events.say(f"Stopping {instance.app} on {instance.site.host}")
@@ -368,30 +372,36 @@ class Refill:
             self._stopped.append(instance)
         residents.hold(instance.id, HOLD)
 
-    def _fill(self, saved: SavedInstance, instance: Resident) -> None:
+    def _fill_instance(self, saved: SavedInstance, instance: Resident) -> None:
         """Copy the data of a saved instance into the volumes of `instance`, and give it the saved host name."""
-        context, data, ids = self._context, self._data, _volume_ids(instance)
+        context, data, ids = self._context, self._data, _get_volume_ids(instance)
         for source in saved.volumes:
             stream, name = data.volumes.index(source), self._plan.names[source.path]
-            volume, size = await_volume(context, ids[name], self._host_of(instance)), data.streams.size(stream)
+            volume, size = await_volume(context, ids[name], self._find_host_name(instance)), data.streams.size(stream)
             context.events.say(f"Filling {source.app}: volume {name} on {volume.host}")
             with closing(data.streams.read(stream)) as chunks, data.meter(source.app, size) as on_progress:
-                fill_volume(context, volume, self._noting_end(counted(chunks, on_progress)), is_trusted=True, size=size)
+                fill_volume(
+                    context,
+                    volume,
+                    self._note_end_of_stream(count_bytes(chunks, on_progress)),
+                    is_trusted=True,
+                    size=size,
+                )
 
-        with self._residents() as residents:
+        with self._connect_residents() as residents:
             residents.note_filled(instance.id)
             if self._renames and saved.hostname not in ("", instance.hostname):
                 residents.rename(instance.id, saved.hostname)
 
-    def _host_of(self, instance: Resident) -> str:
+    def _find_host_name(self, instance: Resident) -> str:
         """Return the inventory's name for an instance's host, or "" if it is unknown.
 
         With that name only one agent has to be asked for a volume. Asking all of them would wait for a lost one.
         """
         cluster, hostname = self._context.cluster, instance.site.host if instance.site else ""
-        return next((host.name for host in cluster.hosts if hostname in hostnames(cluster, host)), "")
+        return next((host.name for host in cluster.hosts if hostname in list_agent_hostnames(cluster, host)), "")
 
-    def _noting_end(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
+    def _note_end_of_stream(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
         """Yield the chunks, and then note that a volume may have changed. It cannot change before its stream ends."""
         yield from chunks
         self._may_have_changed = True
@@ -402,10 +412,10 @@ class Refill:
         """
         if self._stopped and not self._may_have_changed:
             with suppress(MesosctlError):
-                self._release(self._stopped)
+                self._release_holds(self._stopped)
                 self._context.events.warn(f"{self._plan.app} keeps its current data, and may start again")
 
-    def _release(self, instances: Sequence[Resident]) -> None:
+    def _release_holds(self, instances: Sequence[Resident]) -> None:
         with self._context.apis() as apis:
             for instance in instances:
                 Residents(apis.marathon).release(instance.id, HOLD)
@@ -416,7 +426,7 @@ class Refill:
         self._released += instances
 
     @contextmanager
-    def _residents(self, timeout: float = WAIT_SECONDS) -> Iterator[Residents]:
+    def _connect_residents(self, timeout: float = WAIT_SECONDS) -> Iterator[Residents]:
         """Yield a client for Marathon's residents. Each step gets a new one, as idle connections may drop in a
         transfer.
         """

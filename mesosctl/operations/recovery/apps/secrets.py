@@ -52,7 +52,7 @@ class _Sealed(msgspec.Struct, frozen=True):
     data: bytes
 
 
-def compare(
+def compare_secrets(
     context: ClusterReader, marathon: MarathonClient, backup: Data, keys: SecretKeys, names: Collection[str]
 ) -> list[ComparedSecret]:
     """Compare each of the named secrets that the backup has with the cluster's, and return the results.
@@ -60,7 +60,7 @@ def compare(
     `keys` are the backup's encryption keys. Raises RefusedError if the cluster's secrets cannot be listed, or if a
     secret is missing and its saved value cannot be decrypted.
     """
-    names = sorted(trees.secrets(backup).keys() & set(names))
+    names = sorted(trees.list_secrets(backup).keys() & set(names))
     if not names:
         return []
     try:
@@ -70,12 +70,12 @@ def compare(
 
     # Try the cluster's keys too. A backup lacks a key if the machine that made it could not get it.
     keys = (*keys, *secret_key_file.add_secret_keys(context.cluster, context.facts, store=False).secret_keys)
-    present = _stored(context, backup, [name for name in names if name in existing])
+    present = _read_present_records(context, backup, [name for name in names if name in existing])
     compared = []
     for name in names:
-        saved = _value(backup, name, keys)
+        saved = _decrypt_value(backup, name, keys)
         if name in existing:
-            compared.append(ComparedSecret(name, _state(saved, _value(present, name, keys))))
+            compared.append(ComparedSecret(name, _compare_values(saved, _decrypt_value(present, name, keys))))
         elif saved is not None:
             compared.append(ComparedSecret(name, SecretState.MISSING, saved))
         else:
@@ -99,25 +99,25 @@ def set_missing(context: ClusterWriter, marathon: MarathonClient, secrets: Seque
             client.set(secret.name, secret.value)
 
 
-def _stored(context: ClusterReader, backup: Data, names: Sequence[str]) -> Data:
+def _read_present_records(context: ClusterReader, backup: Data, names: Sequence[str]) -> Data:
     """Read the cluster's records of these secrets from ZooKeeper. After an error, return those read so far.
 
     Marathon's API cannot be used for this, because it never returns the value of a secret.
     """
-    from mesosctl.clients.zookeeper import session
+    from mesosctl.clients.zookeeper import open_session
 
     nodes = {}
     if names:
-        with suppress(MesosctlError), session(context.cluster) as zookeeper:
-            for path in (trees.node_of(backup, trees.SECRET + name) for name in names):
+        with suppress(MesosctlError), open_session(context.cluster) as zookeeper:
+            for path in (trees.find_node_path(backup, trees.SECRET + name) for name in names):
                 nodes[path] = Znode(zookeeper.get(context.cluster.marathon.zk_path + path)[0])
     return Data(mesos={}, marathon=nodes)
 
 
-def _value(data: Data, name: str, keys: SecretKeys) -> bytes | None:
+def _decrypt_value(data: Data, name: str, keys: SecretKeys) -> bytes | None:
     """Return the value of a secret in `data`, or None if its record is unreadable or none of the keys fits."""
     try:
-        sealed = msgspec.convert(trees.record(data, trees.SECRET + name), _Sealed)
+        sealed = msgspec.convert(trees.decode_record(data, trees.SECRET + name), _Sealed)
     except msgspec.ValidationError:
         return None
     by_fingerprint: Mapping[str, bytes] = {secret_cipher.fingerprint(key): key for key in map(str.encode, keys)}
@@ -125,7 +125,7 @@ def _value(data: Data, name: str, keys: SecretKeys) -> bytes | None:
     return secret_cipher.decrypt(key, name, sealed.data) if key else None
 
 
-def _state(saved: bytes | None, present: bytes | None) -> SecretState:
+def _compare_values(saved: bytes | None, present: bytes | None) -> SecretState:
     if saved is None or present is None:
         return SecretState.UNKNOWN
     return SecretState.SAME if saved == present else SecretState.DIFFERS

@@ -55,8 +55,8 @@ from mesosctl.shared.marathon_model import (
 )
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
 from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
-from mesosctl.shared.marathon_model.group import find_spec, touched
-from mesosctl.shared.marathon_model.name_conflicts import dns_conflicts, ingress_conflicts
+from mesosctl.shared.marathon_model.group import find_spec, find_touched_specs
+from mesosctl.shared.marathon_model.name_conflicts import find_dns_conflicts, find_ingress_conflicts
 from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.validation_limits import change_excess, tree_excess
 
@@ -265,7 +265,7 @@ class TreeAdmission:
 
         They depend on more of Marathon's state than the tree, so nothing may happen between them and the change.
         """
-        changed, restart_ids = touched(old, new), _find_restart_ids(edits)
+        changed, restart_ids = find_touched_specs(old, new), _find_restart_ids(edits)
         specs_to_launch = [find_spec(new, id) for id in restart_ids]
         login = get_non_admin_login(self._request)
 
@@ -288,7 +288,7 @@ class TreeAdmission:
         """
         checks: list[_Check] = []
         if get_non_admin_login(self._request):
-            for before, after in touched(old, new).values():
+            for before, after in find_touched_specs(old, new).values():
                 if after is not None and (before is None or not same_config(before, after)):
                     checks.append(partial(require_unprivileged, self._request, before, after, self._context.task_users))
                     checks.append(partial(require_own_vips, self._request, before, after))
@@ -305,9 +305,9 @@ class TreeAdmission:
 
         conflicts = []
         if login or marathon.has_ingress:
-            conflicts += ingress_conflicts(old, new, is_own=is_own, has_ingress=marathon.has_ingress)
+            conflicts += find_ingress_conflicts(old, new, is_own=is_own, has_ingress=marathon.has_ingress)
         if login or marathon.has_names:
-            conflicts += dns_conflicts(old, new, is_own=is_own)
+            conflicts += find_dns_conflicts(old, new, is_own=is_own)
         _raise_if_violated(conflicts)
 
     def _require_secrets(self, specs: Sequence[RunSpec | None]) -> None:

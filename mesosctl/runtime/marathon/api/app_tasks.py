@@ -29,7 +29,7 @@ from mesosctl.runtime.marathon.api.errors import (
 from mesosctl.runtime.marathon.api.tasks import make_task_table_response
 from mesosctl.runtime.marathon.api.views import Json, list_visible_instances, render_task
 from mesosctl.runtime.marathon.core.structs import Instance
-from mesosctl.shared.marathon_model import App, apps, find_group
+from mesosctl.shared.marathon_model import App, collect_apps, find_group
 
 Apps = list[App]
 Instances = list[Instance]
@@ -93,7 +93,7 @@ class AppTasks:
         group = find_group(marathon.root, id[:-2] or "/")
         if group is None:
             raise make_unknown_group_error(id[:-2])
-        return [app for _, app in sorted(apps(group).items())]
+        return [app for _, app in sorted(collect_apps(group).items())]
 
     def _select_instances(self, id: str) -> Instances:
         return [

@@ -37,11 +37,11 @@ from mesosctl.shared.marathon_model import (
     InvalidJson,
     Violation,
     app_json,
-    apps,
+    collect_apps,
     find_app,
     find_group,
 )
-from mesosctl.shared.marathon_model.edits import Edit, Presence, id_of
+from mesosctl.shared.marathon_model.edits import Edit, Presence, read_id
 
 PATH = "/v2/apps"
 _ALL = "*"
@@ -106,7 +106,7 @@ class Apps:
                 group = find_group(self._context.marathon.root, id[:-2] or "/")
                 if group is None:
                     raise make_unknown_group_error(id[:-2])
-                return {_ALL: self._render_apps([app for _, app in sorted(apps(group).items())], embed)}
+                return {_ALL: self._render_apps([app for _, app in sorted(collect_apps(group).items())], embed)}
 
             return await make_shared_response(self._context, request, view)
 
@@ -127,7 +127,7 @@ class Apps:
     async def create(self, request: web.Request) -> web.Response:
         """Create an app, and respond with it. The headers give its location and the id of its deployment."""
         raw = _require_object(await read_definition(request, "app"))
-        id = id_of(raw)
+        id = read_id(raw)
         deployment = await self._deploy(request, Edit("app", id, raw, Presence.NEW))
 
         app = find_app(deployment.target, id)
@@ -167,7 +167,7 @@ class Apps:
         """
         raw = _require_object(await read_definition(request, "app")) | {"id": id}
         is_new = id not in self._context.marathon.apps
-        deployment = await self._deploy(request, Edit("app", id_of(raw), raw, presence, is_partial))
+        deployment = await self._deploy(request, Edit("app", read_id(raw), raw, presence, is_partial))
         return (
             make_deployment_response(request, deployment, 201, f"{PATH}{id}")
             if is_new
@@ -182,10 +182,10 @@ class Apps:
 
         raws = [_require_object(raw, f"/({index})") for index, raw in enumerate(raws)]
         for index, raw in enumerate(raws):
-            if not id_of(raw):
+            if not read_id(raw):
                 raise InvalidJson(Violation(f"/({index})/id", "error.path.missing"))
 
-        edits = [Edit("app", id_of(raw), raw, presence, is_partial) for raw in raws]
+        edits = [Edit("app", read_id(raw), raw, presence, is_partial) for raw in raws]
         return make_deployment_response(request, await self._deploy(request, *edits))
 
     async def _deploy(self, request: web.Request, *edits: Edit) -> Deployment:

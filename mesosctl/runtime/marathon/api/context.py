@@ -41,7 +41,7 @@ from mesosctl.shared.marathon_model import (
     Setup,
     ValidationError,
     Violation,
-    unknown_fields,
+    find_unknown_fields,
 )
 from mesosctl.shared.marathon_model.field_table import Kind
 from mesosctl.shared.marathon_model.validation_limits import request_excess
@@ -127,7 +127,9 @@ async def read_definition(request: web.Request, kind: Kind) -> Any:
     """
     raw = await read_json_body(request)
     unknown = (
-        field.path for document in (raw if isinstance(raw, list) else [raw]) for field in unknown_fields(kind, document)
+        field.path
+        for document in (raw if isinstance(raw, list) else [raw])
+        for field in find_unknown_fields(kind, document)
     )
     request[WARNINGS] = await run_in_thread_if_large(request, lambda: list(islice(unknown, _MOST_WARNINGS)))
     return raw

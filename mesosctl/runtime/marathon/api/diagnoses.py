@@ -11,7 +11,7 @@ from aiohttp import web
 
 from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag
 from mesosctl.runtime.marathon.core.standstills import find_blocked_jobs, find_held_apps
-from mesosctl.shared.marathon_model import ValidationError, Violation, absolute
+from mesosctl.shared.marathon_model import ValidationError, Violation, make_absolute
 from mesosctl.shared.marathon_model.answers.diagnosis import TROUBLED, AppStatus, DiagnosesAnswer
 from mesosctl.shared.marathon_model.answers.troubles import TroublesAnswer
 
@@ -33,7 +33,7 @@ class Diagnoses:
             raise ValidationError(Violation("/status", f"must be one of {', '.join(AppStatus)}"))
 
         marathon = self._context.marathon
-        ids = set(map(absolute, request.query.getall("id", ()))) or marathon.specs.keys()
+        ids = set(map(make_absolute, request.query.getall("id", ()))) or marathon.specs.keys()
         diagnoses = [marathon.diagnose(marathon.specs[id]) for id in sorted(ids) if id in marathon.specs]
         matching = tuple(diagnosis for diagnosis in diagnoses if diagnosis.status in statuses)
         if not read_query_flag(request, "troubled"):

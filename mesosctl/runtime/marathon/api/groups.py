@@ -33,17 +33,17 @@ from mesosctl.shared.marathon_model import (
     InvalidJson,
     Pod,
     Violation,
-    absolute,
-    apps,
+    collect_apps,
     find_group,
-    version_text,
+    format_version,
+    make_absolute,
 )
 from mesosctl.shared.marathon_model.edits import Edit, Presence
 from mesosctl.shared.marathon_model.group import ROOT
 
 PATH = "/v2/groups"
 _DEFAULT_EMBEDS = ("group.groups", "group.apps", "group.pods")
-_INITIAL_VERSION = version_text(0)
+_INITIAL_VERSION = format_version(0)
 """The version of the root group before the first change."""
 
 
@@ -78,7 +78,7 @@ class Groups:
         embed = parse_embeds(request.query.getall("embed", []))
 
         def view() -> object:
-            sorted_apps = [app for _, app in sorted(apps(self._get_group(id or ROOT)).items())]
+            sorted_apps = [app for _, app in sorted(collect_apps(self._get_group(id or ROOT)).items())]
             return Later(lambda app: render_app(self._context, app, embed), sorted_apps)
 
         return await make_shared_response(self._context, request, view)
@@ -125,7 +125,7 @@ class Groups:
             return base
         if not isinstance(name, str):
             raise InvalidJson(Violation("/id", "error.expected.jsstring"))
-        return absolute(name, base)
+        return make_absolute(name, base)
 
     def _get_group_version(self, id: str, version: str) -> Group:
         group = self._context.archive.group_at(id, version)

@@ -15,7 +15,7 @@ from aiohttp import web
 from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_number
 from mesosctl.runtime.marathon.api.errors import make_unknown_app_error
 from mesosctl.runtime.marathon.core.structs import HistoryEvent
-from mesosctl.shared.marathon_model import absolute, find_group, version_text
+from mesosctl.shared.marathon_model import find_group, format_version, make_absolute
 
 _DEFAULT_LIMIT = 200
 _MAX_LIMIT = 1000
@@ -30,7 +30,7 @@ class HistoryRoutes:
 
     async def list(self, request: web.Request) -> web.Response:
         """Respond with the newest events of the selected apps and pods, ordered from the oldest to the newest."""
-        marathon, id = self._context.marathon, absolute(request.query.get("id", "/"))
+        marathon, id = self._context.marathon, make_absolute(request.query.get("id", "/"))
         limit = min(read_query_number(request, "limit", _DEFAULT_LIMIT), _MAX_LIMIT)
 
         ids = [
@@ -58,7 +58,7 @@ def _render_event(app_id: str, event: HistoryEvent) -> dict[str, Any]:
     task = event.task
     return {
         "id": app_id,
-        "time": version_text(event.at),
+        "time": format_version(event.at),
         "kind": event.kind,
         "message": event.message + (f" ({event.count} times)" if event.count > 1 else ""),
         "by": event.by,
@@ -70,5 +70,5 @@ def _render_event(app_id: str, event: HistoryEvent) -> dict[str, Any]:
         "host": task and task.host,
         "exitStatus": event.exit_status,
         "count": event.count,
-        "firstTime": version_text(event.first_at or event.at),
+        "firstTime": format_version(event.first_at or event.at),
     }

@@ -20,7 +20,7 @@ from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login
-from mesosctl.shared.marathon_model import Group, Pod, ValidationError, Violation, absolute
+from mesosctl.shared.marathon_model import Group, Pod, ValidationError, Violation, make_absolute
 from mesosctl.shared.marathon_model.answers.serving import IngressReport, route_key
 from mesosctl.shared.marathon_model.ingress import pod_problems
 
@@ -55,7 +55,8 @@ class IngressRoutes:
         login, after = get_non_admin_login(request), request.query.get("after")
         if after is None or (login and login.kind != "ingress"):
             return make_json_response(
-                request, self._build_routes_document(absolute(request.query["id"]) if "id" in request.query else None)
+                request,
+                self._build_routes_document(make_absolute(request.query["id"]) if "id" in request.query else None),
             )
 
         self._context.marathon.note_ingress()

@@ -19,10 +19,10 @@ from mesosctl.shared.marathon_model import ModelError, ValidationError, Violatio
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
 from mesosctl.shared.marathon_model.edits import Presence
 from mesosctl.shared.marathon_model.errors import RefusedEdit
-from mesosctl.shared.marathon_model.job import JobSchedule, JobSpec, job_app, job_path
-from mesosctl.shared.marathon_model.job_admission import admit_job, admit_schedule, in_job
+from mesosctl.shared.marathon_model.job import JobSchedule, JobSpec, job_path, make_job_app
+from mesosctl.shared.marathon_model.job_admission import admit_job, admit_schedule, translate_app_violations
 from mesosctl.shared.marathon_model.review import ChangeReview
-from mesosctl.shared.marathon_model.validation_limits import room_for_one_more
+from mesosctl.shared.marathon_model.validation_limits import check_room_for_one_more
 
 _SCHEDULE = "/schedules(0)"
 """The path of a job's only schedule in its definition, as error messages give it."""
@@ -65,7 +65,7 @@ class JobAdmission:
         if old and keeps_schedule:
             job = replace(job, schedules=old.schedules)
 
-        if old is None or presence is Presence.NEW or job_app(old) != job_app(job):
+        if old is None or presence is Presence.NEW or make_job_app(old) != make_job_app(job):
             # The task is only checked if it is new or has changed, so a task that an admin defined may get another
             # schedule.
             self._check_task(old, job)
@@ -104,8 +104,8 @@ class JobAdmission:
     def _check_task(self, old: JobSpec | None, job: JobSpec) -> None:
         """Raise ModelError unless the caller may run the job's task, and its secrets are available."""
         require_unprivileged_job(self._request, old, job, self._context.task_users)
-        if missing := list(self._context.marathon.secrets.violations(job_app(job))):
-            raise ValidationError(*in_job(job, missing))
+        if missing := list(self._context.marathon.secrets.violations(make_job_app(job))):
+            raise ValidationError(*translate_app_violations(job, missing))
 
     def _check_limits(self, old: JobSpec | None, job: JobSpec) -> JobSpec:
         """Return the job if it is within the limits, counting the jobs that a dry run has added. Raise ValidationError
@@ -116,7 +116,7 @@ class JobAdmission:
         if (
             old is None
             and self._count
-            and (violations := room_for_one_more(field_table.TOTAL_JOBS, self._count, limits))
+            and (violations := check_room_for_one_more(field_table.TOTAL_JOBS, self._count, limits))
         ):
             raise ValidationError(*violations)
         return job

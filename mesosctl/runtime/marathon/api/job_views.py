@@ -15,7 +15,7 @@ from mesosctl.runtime.marathon.core.job_runner import JobRunner
 from mesosctl.runtime.marathon.core.job_runs import is_unreachable
 from mesosctl.runtime.marathon.core.job_structs import JobState, Run
 from mesosctl.runtime.marathon.core.structs import TaskPlace
-from mesosctl.shared.marathon_model import version_text
+from mesosctl.shared.marathon_model import format_version
 from mesosctl.shared.marathon_model.answers.jobs import (
     FinishedRun,
     JobStatus,
@@ -99,7 +99,7 @@ def list_log_sources(state: JobState) -> dict[TaskPlace, bool]:
             host=task.host,
             agent_id=task.agent_id,
             version="",
-            staged_at=version_text(task.staged_at),
+            staged_at=format_version(task.staged_at),
         )
         sources[place] = task.ended
     return sources
@@ -179,7 +179,7 @@ def _render_finished_run(run: Run) -> FinishedRun:
 
 def _format_time(seconds: float) -> str:
     """Format a Unix time as Metronome does, with `+0000` instead of `Z`."""
-    return version_text(seconds).replace("Z", "+0000")
+    return format_version(seconds).replace("Z", "+0000")
 
 
 def _format_optional_time(seconds: float | None) -> str | None:

@@ -22,8 +22,8 @@ from mesosctl.runtime.marathon.api.sandboxes import SandboxFile, open_file
 from mesosctl.runtime.marathon.core.history import list_task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import TaskPlace
-from mesosctl.shared.marathon_model import ValidationError, Violation, absolute
-from mesosctl.shared.marathon_model.answers.task_output import SEARCHED_LINES, own_lines
+from mesosctl.shared.marathon_model import ValidationError, Violation, make_absolute
+from mesosctl.shared.marathon_model.answers.task_output import SEARCHED_LINES, strip_executor_lines
 
 FILES = ("stdout", "stderr")
 MAX_BYTES = 2**20
@@ -103,7 +103,7 @@ class Logs:
 def _read_app_id(request: web.Request) -> str:
     if not request.query.get("id"):
         raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
-    return absolute(request.query["id"])
+    return make_absolute(request.query["id"])
 
 
 def _list_sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
@@ -155,7 +155,7 @@ def _render_source(place: TaskPlace, ended: bool) -> dict[str, Any]:
 
 def _keep_last_task_lines(text: str, count: int) -> str:
     """Return the last `count` lines of the text, leaving out those that the executor wrote."""
-    lines = own_lines(text.removesuffix("\n").split("\n")) if text and count else []
+    lines = strip_executor_lines(text.removesuffix("\n").split("\n")) if text and count else []
     return "".join(f"{line}\n" for line in lines[-count:])
 
 

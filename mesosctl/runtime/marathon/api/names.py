@@ -22,7 +22,7 @@ from mesosctl.runtime.marathon.api.context import Context, make_json_response
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Instance
-from mesosctl.shared.marathon_model import App, Group, RunSpec, absolute
+from mesosctl.shared.marathon_model import App, Group, RunSpec, make_absolute
 from mesosctl.shared.marathon_model.ingress import Upstream
 from mesosctl.shared.marathon_model.names import (
     DOMAIN,
@@ -32,8 +32,8 @@ from mesosctl.shared.marathon_model.names import (
     NamesAnswer,
     TaskPort,
     VipRoute,
-    label,
-    lost_names,
+    find_lost_names,
+    make_dns_label,
     names_of,
     ports_of,
     task_name,
@@ -140,7 +140,7 @@ class NameRoutes:
         """
         marathon, login, after = self._context.marathon, get_non_admin_login(request), request.query.get("after")
         if after is None or (login and login.kind != "names"):
-            only = absolute(request.query["id"]) if "id" in request.query else None
+            only = make_absolute(request.query["id"]) if "id" in request.query else None
             return make_json_response(request, {"apps": self.compute_app_names(only), "attached": marathon.has_names})
 
         marathon.note_names()
@@ -192,7 +192,7 @@ class NameRoutes:
         """Return the DNS names, tasks and VIPs of each app and pod, or only of the one with the id `only`."""
         marathon = self._context.marathon
         if self._lost[0] is not marathon.root:
-            self._lost = (marathon.root, lost_names(marathon.specs.values()))
+            self._lost = (marathon.root, find_lost_names(marathon.specs.values()))
 
         specs = (spec for spec in marathon.specs.values() if only in (None, spec.id))
         return {spec.id: _build_named_app(marathon, spec, self._lost[1].get(spec.id, {})) for spec in specs}
@@ -249,7 +249,7 @@ def _build_named_task(instance: Instance) -> NamedTask:
     """Return the name, address and host ports with which an instance appears in DNS."""
     assert instance.agent
     ports = tuple(
-        TaskPort(number, protocol, label(port.name or "") or None)
+        TaskPort(number, protocol, make_dns_label(port.name or "") or None)
         for port, number in zip(ports_of(instance.app), _list_host_ports(instance), strict=False)
         for protocol in ("tcp", "udp")
         if number and protocol in port.protocol

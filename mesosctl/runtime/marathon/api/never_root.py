@@ -15,7 +15,7 @@ from mesosctl.runtime.marathon.task_users import TaskUsers
 from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model import App, Group, RunSpec, same_config
 from mesosctl.shared.marathon_model.app import AppVersionInfo
-from mesosctl.shared.marathon_model.group import put_all, touched
+from mesosctl.shared.marathon_model.group import find_touched_specs, put_all
 from mesosctl.shared.marathon_model.own_labels import NEVER_ROOT
 
 
@@ -25,7 +25,7 @@ def apply_never_root_marks(old: Group, new: Group, login: LoginEntry | None, use
     `login` is the user who makes the change, or None for an admin.
     """
     marked = []
-    for before, after in touched(old, new).values():
+    for before, after in find_touched_specs(old, new).values():
         if isinstance(after, App) and not (before and same_config(before, after)):
             is_never_root = can_be_kept_from_root(after) and _needs_mark(before, after, login, users)
             if is_never_root != after.is_never_root:

@@ -22,7 +22,7 @@ from mesosctl.runtime.marathon.api.task_warnings import list_task_warnings
 from mesosctl.runtime.marathon.core.history import list_task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.reservation_fit import recorded_volumes
-from mesosctl.shared.marathon_model import Pod, RunSpec, ValidationError, Violation, absolute, secret_sources
+from mesosctl.shared.marathon_model import Pod, RunSpec, ValidationError, Violation, make_absolute, secret_sources
 from mesosctl.shared.marathon_model.answers import ports
 from mesosctl.shared.marathon_model.answers.status import AppOverview, AppWarning, InstanceVolume, WarningCode
 from mesosctl.shared.marathon_model.ingress import pod_problems
@@ -84,7 +84,7 @@ def _get_requested_spec(context: Context, request: web.Request) -> RunSpec:
     """Return the app or pod of `?id=`. Raise ValidationError if the id is missing, and ApiError if it is unknown."""
     if not request.query.get("id"):
         raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
-    id = absolute(request.query["id"])
+    id = make_absolute(request.query["id"])
     if id not in context.marathon.specs:
         raise make_unknown_app_error(id)
     return context.marathon.specs[id]

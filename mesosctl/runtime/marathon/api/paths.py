@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from aiohttp import web
 
-from mesosctl.shared.marathon_model import absolute
+from mesosctl.shared.marathon_model import make_absolute
 
 Handlers = Mapping[str, Callable[..., Awaitable[web.StreamResponse]]]
 """The handlers of one pattern, by HTTP method. Each is called with the request and the pattern's captured groups."""
@@ -96,7 +96,7 @@ class _PatternDispatcher:
         an app is created or deleted in between.
         """
         if _MATCH not in request:
-            rest = absolute(request.match_info.get("path", ""))
+            rest = make_absolute(request.match_info.get("path", ""))
             tried = ((re.fullmatch(pattern, rest, re.DOTALL), handlers) for pattern, handlers in self._patterns)
             matches = [(match, handlers) for match, handlers in tried if match]
             request[_MATCH] = min(

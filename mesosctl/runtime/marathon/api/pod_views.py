@@ -18,7 +18,7 @@ from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.offer_matching import list_demands
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, InstanceTask
 from mesosctl.runtime.protocol.tasks import TaskState
-from mesosctl.shared.marathon_model import Pod, config_version, pod_json, seconds, version_text
+from mesosctl.shared.marathon_model import Pod, config_version, format_version, parse_version, pod_json
 from mesosctl.shared.marathon_model.pod import PodContainer
 
 Json = dict[str, Any]
@@ -53,8 +53,8 @@ def render_pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Jso
         "diagnosis": marathon.diagnose(pod),
     }
 
-    last_changed = max([seconds(pod.version), *(instance.since for instance in instances)])
-    return {**view, **_render_timestamps(last_changed), "lastChanged": version_text(last_changed)}
+    last_changed = max([parse_version(pod.version), *(instance.since for instance in instances)])
+    return {**view, **_render_timestamps(last_changed), "lastChanged": format_version(last_changed)}
 
 
 def render_instance_status(marathon: Marathon, instance: Instance) -> Json:
@@ -91,7 +91,7 @@ def render_instance_status(marathon: Marathon, instance: Instance) -> Json:
     if message := next((text for task in instance.tasks if (text := _get_status_message(task))), None):
         view["message"] = message
 
-    return {**view, **_render_timestamps(instance.since), "lastChanged": version_text(instance.since)}
+    return {**view, **_render_timestamps(instance.since), "lastChanged": format_version(instance.since)}
 
 
 def render_killed_instance(marathon: Marathon, instance: Instance) -> Json:
@@ -102,9 +102,9 @@ def render_killed_instance(marathon: Marathon, instance: Instance) -> Json:
     """
     agent, pod = instance.agent, instance.app
     start_times = [task.started_at for task in instance.tasks if task.started_at is not None]
-    state: Json = {"condition": _render_condition(instance.condition), "since": version_text(instance.since)}
+    state: Json = {"condition": _render_condition(instance.condition), "since": format_version(instance.since)}
     if start_times:
-        state["activeSince"] = version_text(min(start_times))
+        state["activeSince"] = format_version(min(start_times))
 
     view: Json = {
         "instanceId": {"idString": instance.id},
@@ -126,7 +126,7 @@ def _render_condition(condition: Condition) -> Json:
 def _render_killed_task(instance: Instance, task: InstanceTask) -> Json:
     addresses = [{"ipAddress": ip, "protocol": "IPv6" if ":" in ip else "IPv4"} for ip in task.addresses]
     status: Json = {
-        "stagedAt": version_text(task.staged_at),
+        "stagedAt": format_version(task.staged_at),
         "condition": _render_condition(task.condition),
         "networkInfo": {
             "hostName": instance.agent.host if instance.agent else "",
@@ -135,7 +135,7 @@ def _render_killed_task(instance: Instance, task: InstanceTask) -> Json:
         },
     }
     if task.started_at is not None:
-        status["startedAt"] = version_text(task.started_at)
+        status["startedAt"] = format_version(task.started_at)
     return {"taskId": task.id, "runSpecVersion": instance.app.version, "status": status}
 
 
@@ -182,7 +182,7 @@ def _render_container(container: PodContainer, task: InstanceTask) -> Json:
         view["message"] = message
     if task.condition.terminal:
         view["termination"] = {"message": _get_status_message(task) or ""}
-    return {**view, **_render_timestamps(task.since), "lastChanged": version_text(task.since)}
+    return {**view, **_render_timestamps(task.since), "lastChanged": format_version(task.since)}
 
 
 def _get_status_message(task: InstanceTask) -> str | None:
@@ -195,7 +195,7 @@ def _get_status_message(task: InstanceTask) -> str | None:
 def _format_status_time(task: InstanceTask) -> str:
     """Return the time of the task's latest status update, or else the time when its condition last changed."""
     at = task.status.timestamp if task.status else None
-    return version_text(task.since if at is None else at)
+    return format_version(task.since if at is None else at)
 
 
 def _render_networks(tasks: Sequence[InstanceTask]) -> list[Json]:
@@ -234,4 +234,4 @@ def _render_termination(failure: Json) -> Json:
 
 
 def _render_timestamps(since: float) -> Json:
-    return {"statusSince": version_text(since), "lastUpdated": version_text(time.time())}
+    return {"statusSince": format_version(since), "lastUpdated": format_version(time.time())}

@@ -34,11 +34,11 @@ from mesosctl.shared.marathon_model import (
     Pod,
     ValidationError,
     Violation,
+    collect_pods,
     find_pod,
     pod_json,
-    pods,
 )
-from mesosctl.shared.marathon_model.edits import Edit, Presence, id_of
+from mesosctl.shared.marathon_model.edits import Edit, Presence, read_id
 
 Json = dict[str, Any]
 
@@ -90,14 +90,14 @@ class Pods:
 
     async def create(self, request: web.Request) -> web.Response:
         raw = await read_definition(request, "pod")
-        edit = Edit("pod", id_of(raw), raw, Presence.NEW)
+        edit = Edit("pod", read_id(raw), raw, Presence.NEW)
         return self._respond_with_pod(request, await self._deploy(request, edit, "pod_created_event"), edit.id, 201)
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
         """Replace the definition of an existing pod. If the body has an id, it must be the one in the URL."""
         raw = await read_definition(request, "pod")
         raw_with_id = {"id": id} | raw if isinstance(raw, dict) else raw
-        if id_of(raw_with_id) not in (id, ""):
+        if read_id(raw_with_id) not in (id, ""):
             raise ValidationError(Violation("/id", f"must be {id}, as in the URL"))
 
         deployment = await self._deploy(request, Edit("pod", id, raw_with_id, Presence.EXISTING), "pod_updated_event")
@@ -149,7 +149,7 @@ class Pods:
         return add_deployment_headers(make_json_response(request, pod_json(pod), status), deployment, location)
 
     def _list_pods(self) -> Sequence[Pod]:
-        return [pod for _, pod in sorted(pods(self._context.marathon.root).items())]
+        return [pod for _, pod in sorted(collect_pods(self._context.marathon.root).items())]
 
     def _get_pod(self, id: str) -> Pod:
         pod = find_pod(self._context.marathon.root, id)

@@ -20,7 +20,7 @@ from mesosctl.runtime.marathon.api.rights import require_own
 from mesosctl.runtime.marathon.core.structs import QueueItem, UnusedOffer
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute, Resource
-from mesosctl.shared.marathon_model import Pod, RunSpec, absolute, app_json, pod_json, version_text
+from mesosctl.shared.marathon_model import Pod, RunSpec, app_json, format_version, make_absolute, pod_json
 
 Json = dict[str, Any]
 
@@ -54,7 +54,7 @@ class Queue:
         if not slash or last_segment != "delay":
             raise web.HTTPNotFound
 
-        id = absolute(id)
+        id = make_absolute(id)
         require_own(request, [id])
         marathon = self._context.marathon
         if not any(item.app.id == id for item in marathon.queue()):
@@ -74,15 +74,15 @@ def _render_item(item: QueueItem, with_offers: bool) -> Json:
         "rejectSummaryLaunchAttempt": _render_reject_summary(item.reject_launch_attempt),
     }
     if item.last_unused_at is not None:
-        summary["lastUnusedOfferAt"] = version_text(item.last_unused_at)
+        summary["lastUnusedOfferAt"] = format_version(item.last_unused_at)
     if item.last_used_at is not None:
-        summary["lastUsedOfferAt"] = version_text(item.last_used_at)
+        summary["lastUsedOfferAt"] = format_version(item.last_used_at)
 
     view = {
         **_render_definition(item.app),
         "count": item.count,
         "delay": {"timeLeftSeconds": int(delay_left), "overdue": delay_left <= 0},
-        "since": version_text(item.since),
+        "since": format_version(item.since),
         "processedOffersSummary": summary,
     }
     if with_offers:
@@ -115,7 +115,7 @@ def _render_unused_offer(unused: UnusedOffer) -> Json:
             "attributes": [_render_resource_or_attribute(attribute) for attribute in offer.attributes],
         },
         "reason": list(unused.reasons),
-        "timestamp": version_text(unused.at),
+        "timestamp": format_version(unused.at),
     }
 
 

@@ -15,7 +15,7 @@ from aiohttp import web
 from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
 from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.core.structs import Hold, Instance
-from mesosctl.shared.marathon_model import absolute
+from mesosctl.shared.marathon_model import make_absolute
 from mesosctl.shared.marathon_model.answers.residents import LOST_PATH, PATH, LostVolumeList, ResidentList
 
 Call = TypeVar("Call")
@@ -109,7 +109,7 @@ class ResidentRoutes:
     async def add(self, request: web.Request) -> web.Response:
         """Give an app a new instance that is held, so that it gets volumes without running."""
         call, marathon = await _read_call(request, _AddCall), self._context.marathon
-        app = marathon.specs.get(absolute(call.app))
+        app = marathon.specs.get(make_absolute(call.app))
         if app is None:
             raise make_unknown_app_error(call.app)
         if not app.resident:

@@ -30,17 +30,17 @@ from mesosctl.shared.marathon_model import (
     RunSpec,
     ValidationError,
     Violation,
-    absolute,
-    below,
+    is_below,
+    make_absolute,
     secret_group,
     secret_sources,
     walk,
 )
 from mesosctl.shared.marathon_model.answers.verdict import Code
-from mesosctl.shared.marathon_model.group import touched
-from mesosctl.shared.marathon_model.job import JobSpec, job_app, job_path
-from mesosctl.shared.marathon_model.job_admission import in_job
-from mesosctl.shared.marathon_model.names import foreign_vips, port_field
+from mesosctl.shared.marathon_model.group import find_touched_specs
+from mesosctl.shared.marathon_model.job import JobSpec, job_path, make_job_app
+from mesosctl.shared.marathon_model.job_admission import translate_app_violations
+from mesosctl.shared.marathon_model.names import find_foreign_vips, port_field
 
 ADMIN = frozenset({"admin"})
 DEPLOY = ADMIN | {"deploy"}
@@ -174,7 +174,7 @@ async def authorize(request: web.Request, handler: Handler) -> web.StreamRespons
             raise ApiError(403, f"Login '{login.name}' ({login.kind}) may not {request.method} {request.path}")
 
         if route and allowed_kinds == DEPLOY and APP in route.parameters:
-            require_own(request, [absolute(route.parameters[APP])])
+            require_own(request, [make_absolute(route.parameters[APP])])
         if route and allowed_kinds == DEPLOY and "job" in route.parameters:
             require_own(request, [job_path(route.parameters["job"])])
     return await handler(request)
@@ -232,7 +232,7 @@ def require_own_changes(request: web.Request, old: Group, new: Group) -> None:
     A definition that is replaced by an equal one counts as changed too. Otherwise a user could guess a secret value in
     another group's app, and see from the response whether the guess was right.
     """
-    require_own(request, touched(old, new))
+    require_own(request, find_touched_specs(old, new))
     if (login := get_non_admin_login(request)) and (groups := _find_changed_foreign_groups(login, old, new)):
         require_own(request, groups)
 
@@ -246,14 +246,14 @@ def require_unprivileged(request: web.Request, old: RunSpec | None, new: RunSpec
 def require_unprivileged_job(request: web.Request, old: JobSpec | None, new: JobSpec, users: TaskUsers) -> None:
     """Raise ForbiddenChange if the new definition of a job would let a `deploy` user gain privileges."""
     login = get_non_admin_login(request)
-    if login and (violations := _find_escalations(login, job_app(old) if old else None, job_app(new), users)):
-        raise ForbiddenChange(login, in_job(new, violations), new.id)
+    if login and (violations := _find_escalations(login, make_job_app(old) if old else None, make_job_app(new), users)):
+        raise ForbiddenChange(login, translate_app_violations(new, violations), new.id)
 
 
 def require_own_vips(request: web.Request, old: RunSpec | None, new: RunSpec) -> None:
     """Raise ForbiddenChange if a definition gains a VIP (a virtual service address) outside the caller's groups."""
     login = get_non_admin_login(request)
-    if login and (foreign := list(foreign_vips(old, new, login.covers))):
+    if login and (foreign := list(find_foreign_vips(old, new, login.covers))):
         own_groups = " or ".join(login.groups)
         violations = [
             Violation(
@@ -299,7 +299,7 @@ def _find_changed_foreign_groups(login: LoginEntry, old: Group, new: Group) -> l
     def is_changed(id: str) -> bool:
         # A parent of the login's own group is created and removed along with it. That is allowed, so a missing parent
         # counts as one without dependencies.
-        is_parent = any(below(id, own_group) for own_group in login.groups)
+        is_parent = any(is_below(id, own_group) for own_group in login.groups)
         absent = () if is_parent else None
         return before.get(id, absent) != after.get(id, absent)
 

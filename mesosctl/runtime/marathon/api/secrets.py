@@ -36,15 +36,15 @@ from mesosctl.shared.marathon_model import (
     RunSpec,
     ValidationError,
     Violation,
+    format_version,
     secret_group,
     secret_name,
     secret_name_problem,
     secret_sources,
-    version_text,
 )
 from mesosctl.shared.marathon_model.answers.secrets import PATH, PreviousValue, SecretList, SecretStatus, SecretUpdate
 from mesosctl.shared.marathon_model.field_table import TOTAL_SECRETS
-from mesosctl.shared.marathon_model.validation_limits import room_for_one_more
+from mesosctl.shared.marathon_model.validation_limits import check_room_for_one_more
 
 
 @dataclass(slots=True)
@@ -120,7 +120,7 @@ class SecretRoutes:
         `?force=true`. Sealing can also raise UnavailableSecretError.
         """
         store, limits = self._context.marathon.secrets, self._context.flags.limits
-        if name not in store.sealed and (excess := room_for_one_more(TOTAL_SECRETS, len(store.sealed), limits)):
+        if name not in store.sealed and (excess := check_room_for_one_more(TOTAL_SECRETS, len(store.sealed), limits)):
             raise ValidationError(*excess)
 
         sealed = store.make_updated_secret(
@@ -146,10 +146,10 @@ class SecretRoutes:
         That must be the secret's latest change, or ApiError is raised. Sealing can also raise UnavailableSecretError.
         """
         current = self._get_secret(name)
-        if current.is_rollback and current.previous and version_text(current.previous.changed) == undone_at:
+        if current.is_rollback and current.previous and format_version(current.previous.changed) == undone_at:
             return current  # The client has missed the response, and repeats its request.
-        if version_text(current.changed) != undone_at:
-            raise ApiError(409, f"Secret '{name}' has been changed again, at {version_text(current.changed)}")
+        if format_version(current.changed) != undone_at:
+            raise ApiError(409, f"Secret '{name}' has been changed again, at {format_version(current.changed)}")
 
         value = self._context.marathon.secrets.read_previous_value(name)
         if value is None:
@@ -203,14 +203,14 @@ class SecretRoutes:
         users, previous = classify_users(sealed, uses.launches), None
         if sealed.previous:
             previous = PreviousValue(
-                changed_at=version_text(sealed.previous.changed),
+                changed_at=format_version(sealed.previous.changed),
                 changed_by=sealed.previous.by,
                 running=tuple(sorted(users.on_previous)),
             )
 
         return SecretStatus(
             name=name,
-            changed_at=version_text(sealed.changed),
+            changed_at=format_version(sealed.changed),
             changed_by=sealed.by,
             used_by=tuple(sorted({spec.id for spec in uses.specs})),
             outdated=tuple(sorted(users.outdated)),

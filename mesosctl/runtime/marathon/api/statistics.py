@@ -13,7 +13,7 @@ from typing import Any
 
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
-from mesosctl.shared.marathon_model import App, config_version, seconds
+from mesosctl.shared.marathon_model import App, config_version, parse_version
 
 Json = dict[str, Any]
 
@@ -27,7 +27,7 @@ def count_tasks(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, 
 
 def compute_task_statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> Json:
     """Return an app's `taskStats`, which has the statistics of each of four subsets of its tasks that is not empty."""
-    scaled_at = seconds(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
+    scaled_at = parse_version(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
     latest = config_version(app)
     subsets = {
         "startedAfterLastScaling": [

@@ -23,8 +23,8 @@ from mesosctl.runtime.marathon.api.task_warnings import predict_task_warnings
 from mesosctl.shared.marathon_model import RunSpec, ValidationError, Violation
 from mesosctl.shared.marathon_model.answers.verdict import PATH, Change, Code
 from mesosctl.shared.marathon_model.consequences import ClusterServices
-from mesosctl.shared.marathon_model.edits import Presence, id_of, requests_of
-from mesosctl.shared.marathon_model.group import find_spec, touched
+from mesosctl.shared.marathon_model.edits import Presence, read_id, split_into_requests
+from mesosctl.shared.marathon_model.group import find_spec, find_touched_specs
 from mesosctl.shared.marathon_model.ingress import IngressFacts
 from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.single_instance import warn_of_lost_host, warn_of_second_copy
@@ -58,7 +58,7 @@ class VerdictRoutes:
         for raw in change.jobs:
             jobs.rehearse(raw, presence, review)
             await _yield_to_other_requests(request)
-        return make_json_response(request, review.verdict())
+        return make_json_response(request, review.build_verdict())
 
     async def _rehearse_tree(self, request: web.Request, change: Change, review: ChangeReview) -> None:
         """Do a dry run of the changes to apps, pods and groups, and record the outcome in `review`.
@@ -70,7 +70,7 @@ class VerdictRoutes:
         old = new = self._context.marathon.root
         restarted: set[str] = set()
 
-        for edits in requests_of(change):
+        for edits in split_into_requests(change):
             rehearsed = await admission.rehearse(new, edits, review)
             new = rehearsed.root
             restarted.update(rehearsed.restarted)
@@ -85,12 +85,12 @@ class VerdictRoutes:
             )
 
         # Would data be written outside the persistent volumes?
-        for id in sorted({*touched(old, new), *restarted}):
+        for id in sorted({*find_touched_specs(old, new), *restarted}):
             if spec := find_spec(new, id):
                 review.warnings += predict_task_warnings(self._context.marathon, spec)
 
         # What would the loss of a host do to an app that must run only once?
-        for id in sorted({*touched(old, new), *restarted, *map(id_of, change.apps)}):
+        for id in sorted({*find_touched_specs(old, new), *restarted, *map(read_id, change.apps)}):
             if spec := find_spec(new, id):
                 review.warnings += warn_of_lost_host(find_spec(old, id), spec)
 

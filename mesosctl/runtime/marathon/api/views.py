@@ -17,7 +17,7 @@ from mesosctl.runtime.marathon.api.statistics import compute_task_statistics, co
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Instance, VolumeRecord
 from mesosctl.runtime.protocol.tasks import CheckStatusInfo
-from mesosctl.shared.marathon_model import App, Pod, app_json, version_text
+from mesosctl.shared.marathon_model import App, Pod, app_json, format_version
 
 Json = dict[str, Any]
 
@@ -122,9 +122,9 @@ def render_task(marathon: Marathon, instance: Instance) -> Json:
     }
 
     if task:
-        view["stagedAt"] = version_text(task.staged_at)
+        view["stagedAt"] = format_version(task.staged_at)
     if task and task.started_at is not None:
-        view["startedAt"] = version_text(task.started_at)
+        view["startedAt"] = format_version(task.started_at)
     if agent.region is not None:
         view["region"] = agent.region
     if agent.zone is not None:
@@ -157,7 +157,7 @@ def render_health_result(instance: Instance, result: HealthResult) -> Json:
         ("lastFailure", result.last_failure),
     ):
         if timestamp is not None:
-            view[name] = version_text(timestamp)
+            view[name] = format_version(timestamp)
     if result.last_failure_cause:
         view["lastFailureCause"] = result.last_failure_cause
     return view

@@ -39,16 +39,16 @@ from mesosctl.shared.marathon_model import (
     Group,
     Pod,
     RunSpec,
+    collect_run_specs,
     config_version,
     dependency_order,
     find_group,
+    parse_version,
     put,
     remove,
-    run_specs,
-    seconds,
     walk,
 )
-from mesosctl.shared.marathon_model.group import find_spec, touched
+from mesosctl.shared.marathon_model.group import find_spec, find_touched_specs
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
 
 _MAX_NAMED = 3
@@ -88,13 +88,17 @@ def plan(
     `stale` tells whether an app still has instances of other configurations. `kills` maps app ids to the ids of
     instances that are to be killed first.
     """
-    before, after = run_specs(original), run_specs(target)
+    before, after = collect_run_specs(original), collect_run_specs(target)
     steps = [
         [_make_action("StopApplication", spec) for id, spec in before.items() if id not in after],
         [_make_action("StartApplication", spec) for id, spec in after.items() if id not in before],
     ]
 
-    changes = {id: _choose_action_name(old, new, stale) for id, (old, new) in touched(original, target).items() if new}
+    changes = {
+        id: _choose_action_name(old, new, stale)
+        for id, (old, new) in find_touched_specs(original, target).items()
+        if new
+    }
     for independent_ids in dependency_order(target):
         steps.append(
             [_make_action(name, after[id]) for id in independent_ids if id in changes and (name := changes[id])]
@@ -132,7 +136,7 @@ def revert_deployment(root: Group, deployment: Deployment, existing: Callable[[R
     Groups that the deployment created are removed if they are empty. Volumes that it enlarged or added are kept;
     `existing` returns the sizes of the volumes that an app's instances have.
     """
-    before = run_specs(deployment.original)
+    before = collect_run_specs(deployment.original)
 
     # Restore the groups that the deployment removed.
     for group in walk(deployment.original):
@@ -173,7 +177,7 @@ class _Run:
     def __init__(self, deployment: Deployment) -> None:
         self.deployment = deployment
         self.affected = deployment.affected
-        self.since = seconds(deployment.version)
+        self.since = parse_version(deployment.version)
         self.step = 0
         """The number of the current step, counted from 1. It is 0 until the deployment is stored."""
         self.busy: set[str] = set()

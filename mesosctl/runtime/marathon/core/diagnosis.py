@@ -36,7 +36,7 @@ from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
 from mesosctl.runtime.marathon.core.room import RoomForApp
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
 from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, find_unserved_url
-from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, seconds, version_text
+from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, format_version, parse_version
 from mesosctl.shared.marathon_model.answers.diagnosis import (
     AppStatus,
     DeploymentProgress,
@@ -49,7 +49,7 @@ from mesosctl.shared.marathon_model.answers.diagnosis import (
     WaitsFor,
 )
 from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED
-from mesosctl.shared.marathon_model.answers.release import release_failure
+from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
 from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, SUSPENDED
 
@@ -182,7 +182,7 @@ class Diagnoser:
         )
         if turn is None:
             return _replace(diagnosis, symptoms=symptoms)
-        is_stuck = release_failure(symptoms, since=turn.deployment.version) is not None
+        is_stuck = find_release_failure(symptoms, since=turn.deployment.version) is not None
         progress = self._measure_progress(app, turn, active, failing, waiting)
         return _replace(diagnosis, symptoms=symptoms, deploying=_replace(progress, stuck=is_stuck))
 
@@ -194,7 +194,7 @@ class Diagnoser:
                 id=instance.id if isinstance(app, Pod) else instance.task_id,
                 host=instance.agent.host,
                 agent_id=instance.agent.id,
-                unreachable_since=version_text(instance.lost_at),
+                unreachable_since=format_version(instance.lost_at),
                 given_up=instance.goal is Goal.DECOMMISSIONED,
             )
             for instance in (*inactive, *self._replaced.list_by_app(app.id))
@@ -233,7 +233,7 @@ class Diagnoser:
             id=turn.deployment.id,
             version=turn.deployment.version,
             previous_version=turn.previous_version,
-            seconds=self._seconds_since(seconds(turn.deployment.version)),
+            seconds=self._seconds_since(parse_version(turn.deployment.version)),
             new=len(new),
             ready=ready,
             old=len(old),
@@ -312,7 +312,7 @@ class Diagnoser:
             next_start_seconds=next_start,
             exit_status=last.exit_status,
             error=last.message,
-            at=version_text(last.at),
+            at=format_version(last.at),
             task_id=last.task.task_id,
             host=last.task.host,
             agent_id=last.task.agent_id,
@@ -403,7 +403,7 @@ class Diagnoser:
         Such an instance can neither start nor be replaced. Return None if there is none.
         """
         resizer = self._launcher.resizer
-        began = seconds(turn.deployment.version) if turn else 0.0
+        began = parse_version(turn.deployment.version) if turn else 0.0
         blocked: list[tuple[Instance, Obstacle]] = []
         for instance in filter(resizer.is_lacking, active):
             is_due = turn is not None and not turn.waits_for and instance.condition is Condition.RUNNING

@@ -16,7 +16,7 @@ import msgspec
 
 from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Instance, Step
 from mesosctl.runtime.protocol.tasks import TaskStatus
-from mesosctl.shared.marathon_model import App, AppHealthCheck, find_app, version_text
+from mesosctl.shared.marathon_model import App, AppHealthCheck, find_app, format_version
 
 Event = dict[str, Any]
 
@@ -179,4 +179,4 @@ def _render_plan(deployment: Deployment) -> dict[str, Any]:
 
 def add_timestamp(event: Event, now: float) -> Event:
     """Return a copy of the event with `now` as its `timestamp`."""
-    return {**event, "timestamp": version_text(now)}
+    return {**event, "timestamp": format_version(now)}

@@ -18,7 +18,7 @@ import msgspec
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.effects import HistoryChanged, MarathonEffects
 from mesosctl.runtime.marathon.core.structs import AppHistory, Goal, HistoryEvent, Instance, InstanceTask, TaskPlace
-from mesosctl.shared.marathon_model import Pod, version_text
+from mesosctl.shared.marathon_model import Pod, format_version
 
 MAX_CHANGES = 100
 MAX_INCIDENTS = 30
@@ -210,7 +210,7 @@ def list_task_places(instance: Instance) -> list[TaskPlace]:
             host=instance.agent.host,
             agent_id=instance.agent.id,
             version=instance.app.version,
-            staged_at=version_text(task.staged_at),
+            staged_at=format_version(task.staged_at),
             container=task.container or None,
         )
         for task in instance.tasks

@@ -17,7 +17,7 @@ import msgspec
 from mesosctl.runtime.marathon.core.diagnosis import format_duration
 from mesosctl.runtime.marathon.core.history import EventKind
 from mesosctl.runtime.marathon.core.structs import Deployment, HistoryEvent
-from mesosctl.shared.marathon_model import RunSpec, config_version, same_config, seconds
+from mesosctl.shared.marathon_model import RunSpec, config_version, parse_version, same_config
 
 _MAX_FIELDS = 20
 _MAX_EXPLAINED = 100
@@ -79,7 +79,7 @@ def _is_parked(spec: RunSpec) -> bool:
 
 def make_finish_events(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryEvent]]:
     """Return an event for each app of a deployment that has succeeded, with the time that it took."""
-    message = f"deployment finished after {format_duration(round(now - seconds(deployment.version)))}"
+    message = f"deployment finished after {format_duration(round(now - parse_version(deployment.version)))}"
     event = _make_event(deployment, EventKind.DEPLOYED, message, now, by=None)
     return ((app_id, event) for app_id in deployment.affected)
 

@@ -68,7 +68,7 @@ from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import KILLED_AFTER, label_value
 from mesosctl.shared.marathon_model import Pod, RunSpec
-from mesosctl.shared.marathon_model.ingress import exposure
+from mesosctl.shared.marathon_model.ingress import compute_exposure
 from mesosctl.shared.marathon_model.names import vip_labels
 
 _replace = msgspec.structs.replace
@@ -594,7 +594,7 @@ class KillQueue:
             return True
         if not self.has_ingress or instance.condition is not Condition.RUNNING or isinstance(instance.app, Pod):
             return False
-        return bool(exposure(instance.app).routes)
+        return bool(compute_exposure(instance.app).routes)
 
     def _enqueue(self, instance: Instance) -> None:
         self._leaving.pop(instance.task_id, None)

@@ -47,8 +47,8 @@ from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.shared.marathon_model import App, ValidationError, Violation
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside
 from mesosctl.shared.marathon_model.field_table import TOTAL_JOB_RUNS, TOTAL_JOBS
-from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec, job_app
-from mesosctl.shared.marathon_model.validation_limits import excess, job_pattern_excess, room_for_one_more
+from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec, make_job_app
+from mesosctl.shared.marathon_model.validation_limits import check_room_for_one_more, find_excess, job_pattern_excess
 
 MOST_ACTIVE_RUNS = 100
 """The most runs that one job can have at the same time."""
@@ -139,7 +139,7 @@ class JobRunner:
         now = self._clock.now()
         for id, job in stored.jobs.items():
             state = stored.states.get(id, JobState(planned_until=now))
-            entry = self._entries[id] = _JobEntry(job, job_app(job), state, self._clock.monotonic())
+            entry = self._entries[id] = _JobEntry(job, make_job_app(job), state, self._clock.monotonic())
             entry.watches = {run.id: self._make_watch(max(0.0, now - run.created_at)) for run in state.active}
             self._active_runs += len(state.active)
             with self._faults.contain_errors(id, "read its schedule"):
@@ -192,9 +192,9 @@ class JobRunner:
     def check(self, job: JobSpec) -> None:
         """Check that the job is within the limits and small enough to be stored. Raise ValidationError if not."""
         stored, limits = self.get(job.id), self._options.limits
-        violations = excess(job, limits, stored)
+        violations = find_excess(job, limits, stored)
         if stored is None:
-            violations += room_for_one_more(TOTAL_JOBS, len(self._entries), limits)
+            violations += check_room_for_one_more(TOTAL_JOBS, len(self._entries), limits)
         violations += job_pattern_excess(job, (entry.job for entry in self._entries.values()), limits)
         if violations:
             raise ValidationError(*violations)
@@ -208,7 +208,7 @@ class JobRunner:
         self.check(job)
 
         change = JobChanged(job.id, job)
-        old, app, now = self._entries.get(job.id), job_app(job), self._clock.now()
+        old, app, now = self._entries.get(job.id), make_job_app(job), self._clock.now()
         # Start what is still due under the old schedule before that is replaced.
         if old:
             self._start_due_run(old)
@@ -438,7 +438,7 @@ class JobRunner:
 
         A job without an active run may always start one, so that other jobs cannot use up its share.
         """
-        return room_for_one_more(TOTAL_JOB_RUNS, self._active_runs, self._options.limits) if state.active else []
+        return check_room_for_one_more(TOTAL_JOB_RUNS, self._active_runs, self._options.limits) if state.active else []
 
     def _add_run(
         self,

@@ -78,16 +78,16 @@ from mesosctl.shared.marathon_model import (
     Pod,
     RunSpec,
     ValidationError,
-    apps,
     assign_service_ports,
+    collect_apps,
+    collect_pods,
     config_version,
+    format_version,
     next_version,
-    pods,
+    parse_version,
     put,
-    seconds,
+    stamp_versions,
     validate_group,
-    version_text,
-    versioned,
     with_instances,
 )
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
@@ -223,7 +223,7 @@ class Marathon:
         Deployments continue, and the periodic work is scheduled. Tasks are reconciled later, in `on_connected`.
         """
         self._set_root(snapshot.root)
-        self._version = snapshot.root.version or version_text(self._clock.now())
+        self._version = snapshot.root.version or format_version(self._clock.now())
         self.history.load(snapshot.histories)
         instances = [instance for instance in snapshot.instances if not is_record(instance)]
         self._instances.load(instances)
@@ -528,7 +528,7 @@ class Marathon:
         """
         version = version or next_version(self._clock.now(), self._version)
         new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max)
-        target = versioned(old, new, version, restart=restart, returned=returned)
+        target = stamp_versions(old, new, version, restart=restart, returned=returned)
 
         violations = validate_group(target, old, self.volume_sizes)
         violations += find_reservation_violations(old, target, self._options)
@@ -542,8 +542,10 @@ class Marathon:
             changes.append(DeploymentAdded(deployment))
         self._effects.check(changes)
 
-        new_apps = apps(target)
-        return PlannedUpdate(deployment, changes, apps=new_apps, specs={**new_apps, **pods(target)}, returned=returned)
+        new_apps = collect_apps(target)
+        return PlannedUpdate(
+            deployment, changes, apps=new_apps, specs={**new_apps, **collect_pods(target)}, returned=returned
+        )
 
     def find_overridden(self, deployment: Deployment, *, force: bool) -> tuple[str, ...]:
         """Return the ids of the running deployments that a new one would replace.
@@ -624,8 +626,8 @@ class Marathon:
 
     def _set_root(self, root: Group) -> None:
         self._root = root
-        self._apps = apps(root)
-        self._specs = {**self._apps, **pods(root)}
+        self._apps = collect_apps(root)
+        self._specs = {**self._apps, **collect_pods(root)}
 
     def _scale_down(self, instances: Mapping[str, Instance], force: bool, by: str | None) -> Deployment:
         """Start a deployment that scales the apps down by exactly these instances."""
@@ -727,7 +729,10 @@ class Marathon:
         launch.
         """
         limits, waiting = self._options.limits, self._instances.count_waiting(app_id)
-        room = min(limits.of(INSTANCES) - waiting, limits.of(TOTAL_INSTANCES) - self._instances.count_without_task())
+        room = min(
+            limits.get_value(INSTANCES) - waiting,
+            limits.get_value(TOTAL_INSTANCES) - self._instances.count_without_task(),
+        )
         return max(0, room, _AT_ONCE - waiting)
 
     def _add_instances(self, desired: DesiredState, count: int) -> None:
@@ -737,7 +742,7 @@ class Marathon:
 
         app, now = desired.app, self._clock.now()
         # Versions may run ahead of the clock.
-        created = max(now, seconds(self._version))
+        created = max(now, parse_version(self._version))
 
         stopped = [instance for instance in self._instances.list_by_app(app.id) if instance.goal is Goal.STOPPED]
         # In an upgrade, reuse the instances that it has just stopped rather than others with older data.

@@ -34,8 +34,8 @@ from mesosctl.shared.marathon_model import (
     RunSpec,
     Violation,
     allows,
-    reservation_violation,
-    run_specs,
+    collect_run_specs,
+    make_reservation_violation,
 )
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
@@ -272,10 +272,10 @@ def find_reservation_violations(old: Group, new: Group, options: Options) -> Ite
     """
     if options.role != UNRESERVED and options.principal is not None:
         return
-    before = run_specs(old)
-    for id, spec in run_specs(new).items():
+    before = collect_run_specs(old)
+    for id, spec in collect_run_specs(new).items():
         if spec is not before.get(id) and spec.resident:
-            yield reservation_violation(spec)
+            yield make_reservation_violation(spec)
 
 
 def group_reserved_resources(offer: Offer, framework_id: str) -> dict[str, tuple[Resource, ...]]:

@@ -17,8 +17,15 @@ import msgspec
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, Group, PortMapping, RunSpec
 from mesosctl.shared.marathon_model.answers.serving import RouteRevision
-from mesosctl.shared.marathon_model.deployment_groups import members
-from mesosctl.shared.marathon_model.ingress import Exposure, IngressClaim, IngressRoute, Upstream, exposure, has_labels
+from mesosctl.shared.marathon_model.deployment_groups import resolve_members
+from mesosctl.shared.marathon_model.ingress import (
+    Exposure,
+    IngressClaim,
+    IngressRoute,
+    Upstream,
+    compute_exposure,
+    has_labels,
+)
 
 UpstreamState = Literal["ready", "unknown", "unreachable"]
 _replace = msgspec.structs.replace
@@ -104,7 +111,7 @@ class RouteTable:
             (spec for spec in self._workloads.specs.values() if isinstance(spec, App)), key=_rank_by_seniority
         ):
             cached = self._apps.get(app.id)
-            exposed = cached.exposure if cached and cached.app is app else exposure(app)
+            exposed = cached.exposure if cached and cached.app is app else compute_exposure(app)
             lost = {}
             for route in (*exposed.refused, *exposed.routes):
                 for claim in sorted(route.claims):
@@ -127,7 +134,7 @@ class RouteTable:
 
 def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
     """Add the lost claims and private ports that follow from sharing a `HAPROXY_DEPLOYMENT_GROUP`."""
-    for member in members(route for app_routes in apps.values() for route in app_routes.exposure.routes):
+    for member in resolve_members(route for app_routes in apps.values() for route in app_routes.exposure.routes):
         app_routes = apps[member.route.app]
         for claim, holder in member.lost:
             app_routes.lost.setdefault(claim, holder)

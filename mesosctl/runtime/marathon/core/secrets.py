@@ -28,7 +28,7 @@ from mesosctl.shared.marathon_model import (
     secret_sources,
     secret_uses,
 )
-from mesosctl.shared.marathon_model.apache_mesos import refused_secrets
+from mesosctl.shared.marathon_model.apache_mesos import find_refused_secrets
 
 SecretValues = Mapping[str, Secret]
 """The values for one definition, by the names that they have in its `secrets` field."""
@@ -133,7 +133,7 @@ class SecretStore:
 
         The API refuses such definitions, but a restore can bring them from a cluster with the bundled runtime.
         """
-        uses = refused_secrets(spec) if self._apache_mesos else ()
+        uses = find_refused_secrets(spec) if self._apache_mesos else ()
         return [Violation("/secrets", f"{use.path}: {use.message}") for use in uses]
 
     def explain_unreadable(self, name: str) -> str | None:

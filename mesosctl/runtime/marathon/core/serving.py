@@ -19,7 +19,7 @@ import msgspec
 from mesosctl.runtime.addresses import format_url_host
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.routes import AppRoutes, LiveRoute, RouteSource, RouteTable
-from mesosctl.shared.marathon_model import App, RunSpec, config_version, seconds
+from mesosctl.shared.marathon_model import App, RunSpec, config_version, parse_version
 from mesosctl.shared.marathon_model.answers.serving import (
     REPORT_SECONDS,
     AppUrl,
@@ -178,7 +178,7 @@ class Serving:
         version = config_version(app_routes.app)
         instances = self._workloads.instances(app_routes.app.id)
         current_task_ids = {instance.task_id for instance in instances if config_version(instance.app) == version}
-        age = max(0.0, self._clock.now() - seconds(version))
+        age = max(0.0, self._clock.now() - parse_version(version))
 
         for route in sorted((*app_routes.exposure.routes, *app_routes.exposure.refused), key=lambda route: route.index):
             live = self._routes.make_live_route(app_routes, route)

@@ -16,7 +16,7 @@ from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.secrets import SecretValues, launch_bytes
 from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.marathon_model import RunSpec, config_version, with_instances
-from mesosctl.shared.marathon_model.validation_limits import definition_size, excess, overlong_volumes
+from mesosctl.shared.marathon_model.validation_limits import definition_size, find_excess, find_overlong_volumes
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 from mesosctl.shared.patterns import PatternError, check_pattern
 
@@ -103,7 +103,7 @@ class DefinitionReviews:
     def review(self, spec: RunSpec) -> DefinitionReview:
         cached = self._reviews.get(spec.id)
         if cached is None or cached.configuration != config_version(spec):
-            is_oversized = bool(excess(with_instances(spec, 1), ServerLimits()))
+            is_oversized = bool(find_excess(with_instances(spec, 1), ServerLimits()))
             cached = self._reviews[spec.id] = DefinitionReview(config_version(spec), _find_defect(spec), is_oversized)
         return cached
 
@@ -124,7 +124,7 @@ def _find_defect(spec: RunSpec) -> str | None:
 
     The causes are a volume that no agent can create, and a constraint with an unusable regular expression.
     """
-    for violation in overlong_volumes(spec):
+    for violation in find_overlong_volumes(spec):
         return f"no agent can create its volume: {violation.path} {violation.message}"
 
     volume_constraints = (constraint for _, volume in persistent_volumes(spec) for constraint in volume.constraints)

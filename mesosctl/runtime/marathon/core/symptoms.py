@@ -19,7 +19,7 @@ from mesosctl.runtime.marathon.core.obstacles import Obstacle
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks
 from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Goal, Instance
 from mesosctl.runtime.marathon.core.task_info import is_run_by_agent
-from mesosctl.shared.marathon_model import AppHealthCheck, Pod, RunSpec, config_version, seconds
+from mesosctl.shared.marathon_model import AppHealthCheck, Pod, RunSpec, config_version, parse_version
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, FailingInstances, Symptom, SymptomKind
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 from mesosctl.shared.marathon_model.pod import PodHealthCheck
@@ -114,7 +114,7 @@ class Symptoms:
         # Do not count the time before this leader began, which has no earlier results, or before the deployment.
         lasted = min(self._measure_time_not_healthy(instance), self._clock.monotonic() - self._began)
         if turn:
-            lasted = min(lasted, self._clock.now() - seconds(turn.deployment.version))
+            lasted = min(lasted, self._clock.now() - parse_version(turn.deployment.version))
 
         has_failed = self._health.healthy(instance) is False
         reason = "the health check fails" if has_failed else "no health check has passed"
@@ -187,7 +187,7 @@ class Symptoms:
         if second != self._standstills_at:
             self._standstills, self._standstills_at = {}, second
         if deployment.id not in self._standstills:
-            age = max(0.0, self._clock.now() - seconds(deployment.version))
+            age = max(0.0, self._clock.now() - parse_version(deployment.version))
             self._standstills[deployment.id] = min(age, *map(self._measure_standstill, deployment.affected))
         return self._standstills[deployment.id]
 

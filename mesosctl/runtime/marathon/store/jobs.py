@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from mesosctl.runtime.marathon.core.job_structs import JobChange, JobChanged, JobState, JobStateChanged, StoredJobs
 from mesosctl.runtime.marathon.store.records import JOB, JOB_STATE, JOBS_CURRENT, decode_value, encode_value
-from mesosctl.shared.marathon_model.job import JobSpec, job_app
+from mesosctl.shared.marathon_model.job import JobSpec, make_job_app
 
 
 class JobArchive:
@@ -24,7 +24,7 @@ class JobArchive:
         task.
         """
         if key.startswith(JOB):
-            job_app(decode_value(value, JobSpec))
+            make_job_app(decode_value(value, JobSpec))
         elif key.startswith(JOB_STATE):
             decode_value(value, JobState)
         self._values[key] = value

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.resources import Attribute
 from mesosctl.runtime.protocol.scheduler import AttributeConstraint, OfferConstraints
-from mesosctl.shared.patterns import MatchOutcome, PatternError, check_pattern, match_whole, pattern_size
+from mesosctl.shared.patterns import MatchOutcome, PatternError, check_pattern, match_whole, measure_pattern
 
 _Pseudo = AttributeConstraint.Selector.PseudoattributeType
 _Value = str | Attribute | None
@@ -123,7 +123,7 @@ def _compile_regex_test(pattern: str, expected_outcome: MatchOutcome, regex_size
     Raises ValueError if the pattern is invalid or too large.
     """
     try:
-        if pattern_size(pattern).atoms > regex_size:
+        if measure_pattern(pattern).atoms > regex_size:
             raise ValueError(
                 f"Regex '{pattern}' is too complex: program size is larger than maximum of {regex_size} allowed"
             )

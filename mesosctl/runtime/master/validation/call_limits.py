@@ -99,8 +99,8 @@ class _CallCheck:
         return self._sums[limit]
 
     def _require_within_limit(self, limit: InputLimit, amount: int, field: _FieldLimits) -> None:
-        if amount > self._limits.of(limit):
-            raise Refusal(422, f"'{field.name}' {self._limits.refusal(limit, amount)}")
+        if amount > self._limits.get_value(limit):
+            raise Refusal(422, f"'{field.name}' {self._limits.describe_excess(limit, amount)}")
 
 
 @cache

@@ -25,7 +25,7 @@ class ReleaseFailure(msgspec.Struct, frozen=True):
     """Text to print after the app's id, such as `keeps failing: crashed 3 times in 8 s, exit status 1`."""
 
 
-def release_failure(
+def find_release_failure(
     symptoms: Iterable[Symptom], *, patience: float = PATIENCE, since: str = "", grace: float = 0.0
 ) -> ReleaseFailure | None:
     """Return the first symptom that has lasted too long, as a failure, or None if it is still worth waiting.
@@ -41,7 +41,7 @@ def release_failure(
         else:
             has_failed = symptom.seconds >= patience + _seconds_needed(symptom, grace)
         if has_failed:
-            return ReleaseFailure(symptom, f"{_headline(symptom)}: {symptom.reason}")
+            return ReleaseFailure(symptom, f"{_format_headline(symptom)}: {symptom.reason}")
     return None
 
 
@@ -55,7 +55,7 @@ def _seconds_needed(symptom: Symptom, grace: float) -> float:
     return symptom.start_seconds + symptom.interval_seconds
 
 
-def _headline(symptom: Symptom) -> str:
+def _format_headline(symptom: Symptom) -> str:
     match symptom.kind:
         case SymptomKind.CRASHES:
             return "keeps failing"

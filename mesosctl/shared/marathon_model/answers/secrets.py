@@ -38,7 +38,7 @@ class SecretStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     jobs: dict[str, str] = {}
     """Maps each entry of `used_by` that is a job to the id of that job. `used_by` lists jobs as paths."""
 
-    def user(self, id: str) -> str:
+    def describe_user(self, id: str) -> str:
         """Return an entry of `used_by` as it is shown to users: `job ID` for a job, and otherwise unchanged."""
         return f"job {self.jobs[id]}" if id in self.jobs else id
 

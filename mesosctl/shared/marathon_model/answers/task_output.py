@@ -40,7 +40,7 @@ def is_chatter(line: str) -> bool:
     return bool(_CHATTER_LINE.match(line))
 
 
-def own_lines(lines: Iterable[str]) -> list[str]:
+def strip_executor_lines(lines: Iterable[str]) -> list[str]:
     """Return only what the task itself has written.
 
     The executor's text is also cut from the end of a line, where it lands if the task has left that line unfinished.

@@ -199,7 +199,7 @@ class Verdict(msgspec.Struct, frozen=True, rename="camel"):
     overridden: tuple[str, ...] = ()
     """With `force`: the ids of the running deployments that the change would replace."""
 
-    def unaccepted(self, accepted: frozenset[str] | tuple[str, ...] = ()) -> tuple[Finding, ...]:
+    def list_unaccepted_mistakes(self, accepted: frozenset[str] | tuple[str, ...] = ()) -> tuple[Finding, ...]:
         """Return the mistakes that stop a command, because their codes are not among those that the user has
         accepted.
         """

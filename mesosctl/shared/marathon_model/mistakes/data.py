@@ -13,7 +13,7 @@ from pathlib import PurePosixPath
 
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App, Constraint
-from mesosctl.shared.marathon_model.group import Group, RunSpec, run_specs
+from mesosctl.shared.marathon_model.group import Group, RunSpec, collect_run_specs
 from mesosctl.shared.marathon_model.mistakes.notice import Notice
 from mesosctl.shared.marathon_model.names import vip_labels
 
@@ -21,15 +21,15 @@ _NOT_DATA = ("/dev", "/proc", "/sys", "/run", "/var/run")
 """Directories of the host that hold devices and runtime state, and so no data that could be left behind."""
 
 
-def host_paths(spec: RunSpec) -> Iterator[Notice]:
+def check_host_paths(spec: RunSpec) -> Iterator[Notice]:
     """Yield a notice for each writable host directory that an instance would leave behind on moving to another
     agent.
     """
     # Persistent volumes and hostname constraints both keep an instance on its agent.
-    if spec.resident or any(map(_names_one_host, spec.constraints)):
+    if spec.resident or any(map(_pins_to_one_host, spec.constraints)):
         return
 
-    for field, path in _writable_paths(spec):
+    for field, path in _list_writable_host_paths(spec):
         is_data = not path.endswith(".sock") and not any(map(PurePosixPath(path).is_relative_to, _NOT_DATA))
         if path.startswith("/") and is_data:
             message = f"what is written to {path} stays behind when an instance restarts on another agent"
@@ -37,7 +37,7 @@ def host_paths(spec: RunSpec) -> Iterator[Notice]:
             yield Notice(Code.UNPINNED_HOST_PATH, field, message, fix)
 
 
-def _writable_paths(spec: RunSpec) -> Iterator[tuple[str, str]]:
+def _list_writable_host_paths(spec: RunSpec) -> Iterator[tuple[str, str]]:
     """Yield the field and the host path of each volume that an app or a pod mounts for writing."""
     if isinstance(spec, App):
         for index, mount in enumerate(spec.volumes):
@@ -51,7 +51,7 @@ def _writable_paths(spec: RunSpec) -> Iterator[tuple[str, str]]:
             yield f"/volumes({index})/host", volume.host
 
 
-def _names_one_host(constraint: Constraint) -> bool:
+def _pins_to_one_host(constraint: Constraint) -> bool:
     """Return whether a placement constraint allows only a single host."""
     if constraint.fieldName not in ("hostname", "@hostname") or not constraint.value:
         return False
@@ -71,7 +71,7 @@ class DataBehindVips:
         self._root = root
         self._with_volumes = with_volumes
 
-    def empty_volumes(self, before: RunSpec | None, after: RunSpec) -> Iterator[Notice]:
+    def check_new_volumes(self, before: RunSpec | None, after: RunSpec) -> Iterator[Notice]:
         """Yield a notice for each VIP that serves data, if changing `before` to `after` puts an empty volume behind
         it.
         """
@@ -79,7 +79,7 @@ class DataBehindVips:
         if not after.resident or after.instances <= existing:
             return
 
-        for vip in _vips(after):
+        for vip in _list_vips(after):
             holders = self._holders.get(vip, [])
             if after.id in holders:
                 message = f"each new instance gets an empty volume, and the VIP {vip} sends it a share of the clients"
@@ -94,13 +94,13 @@ class DataBehindVips:
     def _holders(self) -> dict[str, list[str]]:
         """The ids of the apps and pods that have data behind each VIP."""
         holders: dict[str, list[str]] = {}
-        for spec in run_specs(self._root).values():
+        for spec in collect_run_specs(self._root).values():
             if spec.resident and self._with_volumes(spec):
-                for vip in _vips(spec):
+                for vip in _list_vips(spec):
                     holders.setdefault(vip, []).append(spec.id)
         return holders
 
 
-def _vips(spec: RunSpec) -> list[str]:
+def _list_vips(spec: RunSpec) -> list[str]:
     """Return the VIPs of an app or a pod, each as `name:port`."""
     return [f"{vip.name}:{vip.port}" for vip in vip_labels(spec)[0]]

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from mesosctl.shared.marathon_model.admission import StrayField, ignored_fields, unknown_fields
+from mesosctl.shared.marathon_model.admission import StrayField, find_ignored_fields, find_unknown_fields
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.field_table import Kind
 from mesosctl.shared.marathon_model.group import RunSpec
 from mesosctl.shared.marathon_model.mistakes.notice import Notice, did_you_mean
-from mesosctl.shared.marathon_model.mistakes.vocabulary import closest, equivalent
+from mesosctl.shared.marathon_model.mistakes.vocabulary import find_closest_name, find_equivalent
 
 Json = dict[str, Any]
 
@@ -25,30 +25,34 @@ _COUNTS = ("replicas", "scale", "count")
 """Names that other tools use for the number of instances."""
 
 
-def lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[Notice]:
+def check_lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[Notice]:
     """Yield a notice for each field of `raw` that is unknown, ignored or dropped.
 
     `spec` is the parsed form of `raw`. It is None for a group, and for a definition that was refused.
     """
     own_fields = {name: value for name, value in raw.items() if kind != "group" or name not in ("apps", "groups")}
-    yield from (_unknown(kind, field, spec) for field in unknown_fields(kind, own_fields))
-    for ignored in ignored_fields(kind, own_fields):
+    yield from (_make_unknown_field_notice(kind, field, spec) for field in find_unknown_fields(kind, own_fields))
+    for ignored in find_ignored_fields(kind, own_fields):
         if ignored.path != "/residency":  # Marathon itself writes it into every export
             yield Notice(Code.NO_EFFECT, ignored.path, f"is ignored. {ignored.message}")
 
     if isinstance(spec, App):
-        yield from _on_host_network(raw, spec) if spec.network == "host" else _on_own_network(raw)
-        yield from _health_checks(raw, spec)
+        yield from (
+            _check_ports_on_host_network(raw, spec)
+            if spec.network == "host"
+            else _check_ports_on_container_network(raw)
+        )
+        yield from _check_health_check_fields(raw, spec)
 
 
-def _unknown(kind: Kind, field: StrayField, spec: RunSpec | None) -> Notice:
+def _make_unknown_field_notice(kind: Kind, field: StrayField, spec: RunSpec | None) -> Notice:
     """Return the notice for an unknown field, with a suggestion of what was meant.
 
     A misspelt field is a probable mistake. So is a misplaced field or one of another tool, unless it only asks for what
     happens anyway. Any other name gets a warning.
     """
-    counterpart = equivalent(kind, field.within, field.name)
-    if suggestion := closest(field.name, field.siblings):
+    counterpart = find_equivalent(kind, field.within, field.name)
+    if suggestion := find_closest_name(field.name, field.siblings):
         # A known equivalent beats a similar name: periodSeconds only looks like gracePeriodSeconds.
         if counterpart and counterpart.field and counterpart.field in field.siblings:
             suggestion = counterpart.field
@@ -71,9 +75,9 @@ def _changes_nothing(field: StrayField, spec: RunSpec | None) -> bool:
     return field.value is False or field.value in (None, "", [], {})
 
 
-def _on_host_network(raw: Json, app: App) -> Iterator[Notice]:
+def _check_ports_on_host_network(raw: Json, app: App) -> Iterator[Notice]:
     """Yield notices for port settings that do not work as expected in an app that uses the host's network."""
-    for field in _mapping_fields(raw):
+    for field in _find_port_mapping_field(raw):
         message = "is dropped, because the app uses the host's network: the program would listen on the agent itself"
         yield Notice(Code.DROPPED_FIELD, field, message, _ADD_NETWORK)
 
@@ -85,18 +89,18 @@ def _on_host_network(raw: Json, app: App) -> Iterator[Notice]:
         yield Notice(Code.DROPPED_FIELD if has_image else Code.NO_EFFECT, "/ports", message, fix)
 
 
-def _on_own_network(raw: Json) -> Iterator[Notice]:
+def _check_ports_on_container_network(raw: Json) -> Iterator[Notice]:
     """Yield notices for port settings that are dropped because the app has a container network.
 
     Definitions exported from Marathon 1.4 repeat the service ports of their mappings in `ports` and `portDefinitions`.
     That is harmless, and is not reported.
     """
-    message, has_mappings = "is only for the host's network, and is dropped", any(_mapping_fields(raw))
+    message, has_mappings = "is only for the host's network, and is dropped", any(_find_port_mapping_field(raw))
     definitions = raw.get("portDefinitions") or ()
 
     for index, port in enumerate(definitions):
         field = f"/portDefinitions({index})"
-        if port.get("labels") and not any(port["labels"] == other.get("labels") for other in _mappings(raw)):
+        if port.get("labels") and not any(port["labels"] == other.get("labels") for other in _get_port_mappings(raw)):
             yield Notice(Code.DROPPED_FIELD, f"{field}/labels", message, "move them to container.portMappings")
         elif port.get("port") and not has_mappings:
             yield Notice(Code.DROPPED_FIELD, field, message, "use container.portMappings with a containerPort")
@@ -107,7 +111,7 @@ def _on_own_network(raw: Json) -> Iterator[Notice]:
         yield Notice(Code.NO_EFFECT, "/requirePorts", message, "for a fixed port, set the mapping's hostPort")
 
 
-def _mapping_fields(raw: Json) -> Iterator[str]:
+def _find_port_mapping_field(raw: Json) -> Iterator[str]:
     """Yield the path of the field that holds the port mappings, if there are any."""
     container = raw.get("container") or {}
     if container.get("portMappings"):
@@ -116,7 +120,7 @@ def _mapping_fields(raw: Json) -> Iterator[str]:
         yield "/container/docker/portMappings"
 
 
-def _mappings(raw: Json) -> list[Json]:
+def _get_port_mappings(raw: Json) -> list[Json]:
     container = raw.get("container") or {}
     return container.get("portMappings") or (container.get("docker") or {}).get("portMappings") or []
 
@@ -125,7 +129,7 @@ def _mentions_port_variable(app: App) -> bool:
     return any("PORT" in text for text in (app.cmd or "", *app.args, *map(str, app.env.values())))
 
 
-def _health_checks(raw: Json, app: App) -> Iterator[Notice]:
+def _check_health_check_fields(raw: Json, app: App) -> Iterator[Notice]:
     """Yield a notice for each `command` or `path` of a health check that its protocol ignores."""
     for index, (raw_check, check) in enumerate(zip(raw.get("healthChecks") or (), app.healthChecks, strict=False)):
         field, message = f"/healthChecks({index})", f"is ignored by a check with the protocol {check.protocol}"

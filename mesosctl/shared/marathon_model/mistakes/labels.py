@@ -16,8 +16,8 @@ from itertools import islice
 
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App
-from mesosctl.shared.marathon_model.deployment_groups import differing_labels, group_names
-from mesosctl.shared.marathon_model.group import Group, RunSpec, apps, find_group, parent
+from mesosctl.shared.marathon_model.deployment_groups import format_differing_labels, list_deployment_groups
+from mesosctl.shared.marathon_model.group import Group, RunSpec, collect_apps, find_group, parent
 from mesosctl.shared.marathon_model.ingress import (
     APP_LABELS,
     PORT_LABELS,
@@ -26,12 +26,12 @@ from mesosctl.shared.marathon_model.ingress import (
     IngressRoute,
     LabelFault,
     LabelProblem,
-    exposure,
+    compute_exposure,
     pod_problems,
-    shown_label,
+    sanitize_label,
 )
 from mesosctl.shared.marathon_model.mistakes.notice import Notice, did_you_mean
-from mesosctl.shared.marathon_model.mistakes.vocabulary import closest
+from mesosctl.shared.marathon_model.mistakes.vocabulary import find_closest_name
 from mesosctl.shared.marathon_model.names import port_field, ports_of, vip_faults
 
 _OF_MARATHON_LB = re.compile(
@@ -59,7 +59,7 @@ _MOST_PARTNERS = 10
 _VIP_KEY = re.compile(r"VIP_?[0-9]*", re.I)
 
 
-def ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterator[Notice]:
+def check_ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterator[Notice]:
     """Yield a notice for each `HAPROXY_` label that is misspelt, misplaced, or cannot be served by the ingress.
 
     `ingress` is None if the cluster has none. Another load balancer may then read the labels, so only their spelling is
@@ -70,43 +70,45 @@ def ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterator[Noti
             yield Notice(Code.NOT_SERVED, "/labels", "for the ingress are ignored in a pod", "run it as an app")
         return
 
-    exposed = exposure(spec)
+    exposed = compute_exposure(spec)
     for problem in exposed.label_problems:
-        yield from _problem(spec, problem, has_ingress=ingress is not None)
-    yield from _unread(spec)
+        yield from _explain_label_problem(spec, problem, has_ingress=ingress is not None)
+    yield from _check_unread_labels(spec)
 
     for route in exposed.routes:
-        yield from _group(spec, route, ingress)
+        yield from _check_group(spec, route, ingress)
         if ingress and ingress.serves(route):
-            yield from _service_port(spec, route, ingress)
-            yield from _https(route, ingress)
-            yield from _uncertified(route, ingress)
+            yield from _check_service_port(spec, route, ingress)
+            yield from _check_https_labels(route, ingress)
+            yield from _check_certificates(route, ingress)
 
     if ingress:
-        yield from _unpublished(exposed.routes, ingress)
+        yield from _check_public_group(exposed.routes, ingress)
 
 
-def unshared_tasks(spec: RunSpec, root: Group) -> Iterator[Notice]:
+def check_deployment_group(spec: RunSpec, root: Group) -> Iterator[Notice]:
     """Yield a notice for each route of another app in the same deployment group with which this app cannot pool tasks.
 
     Apps with the same `HAPROXY_DEPLOYMENT_GROUP` pool their tasks only if their labels give clients the same access.
     """
-    if not isinstance(spec, App) or not (names := group_names(spec)):
+    if not isinstance(spec, App) or not (names := list_deployment_groups(spec)):
         return
 
     siblings = (find_group(root, parent(spec.id)) or Group()).apps.values()
-    partners = (app for app in siblings if app.id != spec.id and not names.isdisjoint(group_names(app)))
-    routes = {route.owner: route for route in exposure(spec).routes}
+    partners = (app for app in siblings if app.id != spec.id and not names.isdisjoint(list_deployment_groups(app)))
+    routes = {route.owner: route for route in compute_exposure(spec).routes}
 
-    for partner_route in (route for app in islice(partners, _MOST_PARTNERS) for route in exposure(app).routes):
-        if partner_route.owner in routes and (labels := differing_labels(routes[partner_route.owner], partner_route)):
+    for partner_route in (route for app in islice(partners, _MOST_PARTNERS) for route in compute_exposure(app).routes):
+        if partner_route.owner in routes and (
+            labels := format_differing_labels(routes[partner_route.owner], partner_route)
+        ):
             port_label = f"HAPROXY_{partner_route.index}_DEPLOYMENT_GROUP"
-            field = _field(port_label if port_label in spec.labels else "HAPROXY_DEPLOYMENT_GROUP")
+            field = _format_label_field(port_label if port_label in spec.labels else "HAPROXY_DEPLOYMENT_GROUP")
             message = f"shares no tasks with {partner_route.app}, because they differ in {labels}"
             yield Notice(Code.NO_EFFECT, field, message, "only the one with instances gets a common name or port")
 
 
-def hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[Notice]:
+def check_hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[Notice]:
     """Yield a notice for each route of another app whose requests this app would take, because its weight is higher.
 
     This app would look healthy after its deployment, so nothing else would reveal the problem.
@@ -114,28 +116,30 @@ def hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[
     if not isinstance(spec, App):
         return
 
-    for route in filter(ingress.serves, exposure(spec).routes):
+    for route in filter(ingress.serves, compute_exposure(spec).routes):
         if (label := f"HAPROXY_{route.index}_BACKEND_WEIGHT") not in spec.labels:
             continue
-        for other in filter(ingress.serves, _routes_with_paths(root, route.hosts)):
+        for other in filter(ingress.serves, _find_routes_with_paths(root, route.hosts)):
             is_unrelated = other.app != spec.id and other.owner != route.owner
-            if is_unrelated and (url := _hidden_url(route, other)):
+            if is_unrelated and (url := _find_hidden_url(route, other)):
                 message = f"is higher than that of {other.app}, whose requests for {url} would go to this app"
-                yield Notice(Code.NOT_SERVED, _field(label), message, f"remove it, or give {other.app} a higher one")
+                yield Notice(
+                    Code.NOT_SERVED, _format_label_field(label), message, f"remove it, or give {other.app} a higher one"
+                )
 
 
-def _routes_with_paths(root: Group, hosts: Sequence[str]) -> Iterator[IngressRoute]:
+def _find_routes_with_paths(root: Group, hosts: Sequence[str]) -> Iterator[IngressRoute]:
     """Yield the routes with paths of all apps that may use one of these host names.
 
     The result can include other routes too. A quick text search picks the apps, to avoid parsing the labels of all.
     """
-    for app in apps(root).values():
+    for app in collect_apps(root).values():
         names = " ".join(value for label, value in app.labels.items() if label.endswith("_VHOST")).lower()
         if any(host in names for host in hosts):
-            yield from (route for route in exposure(app).routes if route.paths)
+            yield from (route for route in compute_exposure(app).routes if route.paths)
 
 
-def _hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
+def _find_hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
     """Return a URL of `other` whose requests would go to `route` instead, or None."""
     if route.weight <= other.weight:
         return None
@@ -144,7 +148,7 @@ def _hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
     return next((host + path for path in hidden for host in other.hosts if host in route.hosts), None)
 
 
-def vips(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
+def check_vip_labels(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
     """Yield a notice for each label that seems to ask for a VIP, but is misplaced, invalid or misnamed.
 
     `has_names` tells whether the cluster has service discovery. Invalid VIP labels are reported only if it does.
@@ -152,37 +156,39 @@ def vips(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
     for name in spec.labels:
         if _VIP_KEY.fullmatch(name):
             fix = "move it to the labels of the port"
-            yield Notice(Code.UNKNOWN_LABEL, _field(name), "gives no VIP, because it is a label of the app", fix)
+            yield Notice(
+                Code.UNKNOWN_LABEL, _format_label_field(name), "gives no VIP, because it is a label of the app", fix
+            )
 
     for fault in vip_faults(spec) if has_names else ():
-        field = f"{port_field(spec, fault.port_index)}/labels({shown_label(fault.label)})"
+        field = f"{port_field(spec, fault.port_index)}/labels({sanitize_label(fault.label)})"
         yield Notice(Code.NOT_SERVED, field, f"gives no VIP: {fault.reason}")
 
     for index, port in enumerate(ports_of(spec)):
         for name, value in port.labels.items():
             is_misnamed = not name.upper().startswith("VIP") and re.fullmatch(r"/[\w./-]+:[0-9]+", value)
             if is_misnamed:
-                field = f"{port_field(spec, index)}/labels({shown_label(name)})"
+                field = f"{port_field(spec, index)}/labels({sanitize_label(name)})"
                 yield Notice(Code.UNKNOWN_LABEL, field, "gives no VIP", "did you mean VIP_0?", "VIP_0")
 
 
-def _problem(app: App, problem: LabelProblem, *, has_ingress: bool) -> Iterator[Notice]:
+def _explain_label_problem(app: App, problem: LabelProblem, *, has_ingress: bool) -> Iterator[Notice]:
     """Yield the notice for a label that the ingress' parser has rejected, with a suggested correction.
 
     Without an ingress, only unknown labels and labels for missing ports are reported.
     """
-    field, is_marathon_lb_label = _field(problem.label), _OF_MARATHON_LB.fullmatch(problem.label)
+    field, is_marathon_lb_label = _format_label_field(problem.label), _OF_MARATHON_LB.fullmatch(problem.label)
     if problem.fault is LabelFault.NO_SUCH_PORT:
-        suggestion = _meant_label(app, problem.label)
+        suggestion = _guess_label(app, problem.label)
         yield Notice(
             Code.UNKNOWN_LABEL, field, problem.reason, did_you_mean(suggestion, "ports count from 0"), suggestion
         )
     elif problem.fault in (LabelFault.UNSUPPORTED, LabelFault.MAY_RESTRICT) and not is_marathon_lb_label:
-        suggestion = _meant_label(app, problem.label)
+        suggestion = _guess_label(app, problem.label)
         fix = did_you_mean(suggestion, "docs/ingress.md lists the labels")
         yield Notice(Code.UNKNOWN_LABEL, field, "is not a known label", fix, suggestion)
     elif has_ingress and problem.ends_service:
-        suggestion = _meant_value(app, problem)
+        suggestion = _guess_value(app, problem)
         message = f"{problem.reason}, so the port with the index {problem.port_index} would not be served"
         code = Code.NOT_SERVED if _is_for_usual_group(app, problem.port_index or 0) else Code.NO_EFFECT
         yield Notice(code, field, message, did_you_mean(suggestion, ""), suggestion)
@@ -190,18 +196,22 @@ def _problem(app: App, problem: LabelProblem, *, has_ingress: bool) -> Iterator[
         yield Notice(Code.NO_EFFECT, field, problem.reason)
 
 
-def _unread(app: App) -> Iterator[Notice]:
+def _check_unread_labels(app: App) -> Iterator[Notice]:
     """Yield a notice for each label that the ingress never reads, because its prefix is misspelt or it is misplaced."""
     for name in app.labels:
-        if not name.startswith("HAPROXY_") and (suggestion := _meant_label(app, name)):
+        if not name.startswith("HAPROXY_") and (suggestion := _guess_label(app, name)):
             yield Notice(
-                Code.UNKNOWN_LABEL, _field(name), "is not a known label", did_you_mean(suggestion, ""), suggestion
+                Code.UNKNOWN_LABEL,
+                _format_label_field(name),
+                "is not a known label",
+                did_you_mean(suggestion, ""),
+                suggestion,
             )
 
-    misplaced = [f"/env({shown_label(name)})" for name in app.env if _is_ingress_label(name)]
+    misplaced = [f"/env({sanitize_label(name)})" for name in app.env if _is_ingress_label(name)]
     for index, port in enumerate(app.ports):
         names = filter(_is_ingress_label, port.labels)
-        misplaced += (f"{port_field(app, index)}/labels({shown_label(name)})" for name in names)
+        misplaced += (f"{port_field(app, index)}/labels({sanitize_label(name)})" for name in names)
     for field in misplaced:
         yield Notice(Code.UNKNOWN_LABEL, field, "is not read by the ingress", "move it to the labels of the app")
 
@@ -211,25 +221,25 @@ def _is_ingress_label(name: str) -> bool:
     return match[1] in PORT_LABELS if match else name == "HAPROXY_GROUP"
 
 
-def _meant_label(app: App, name: str) -> str | None:
+def _guess_label(app: App, name: str) -> str | None:
     """Return the ingress label that `name` was probably meant to be, or None."""
     match = _LABEL.fullmatch(name[:100].upper().strip())
-    if not match or not closest(match["prefix"], ["HAPROXY"]):
+    if not match or not find_closest_name(match["prefix"], ["HAPROXY"]):
         return None
 
     written_ending = match["end"]
     ending = (
         _SYNONYMS.get(written_ending)
-        or closest(written_ending, PORT_LABELS)
-        or closest(written_ending.partition("_")[2], PORT_LABELS)
+        or find_closest_name(written_ending, PORT_LABELS)
+        or find_closest_name(written_ending.partition("_")[2], PORT_LABELS)
     )
     if ending in APP_LABELS and match["index"] is None:
         return f"HAPROXY_{ending}"
-    index = _meant_index(app, int(match["index"] or 0))
+    index = _guess_port_index(app, int(match["index"] or 0))
     return f"HAPROXY_{index}_{ending}" if ending and index is not None else None
 
 
-def _meant_index(app: App, number: int) -> int | None:
+def _guess_port_index(app: App, number: int) -> int | None:
     """Return the port index that a number in a label was probably meant to be, or None.
 
     People write the port's number in place of its index, or count from 1.
@@ -242,7 +252,7 @@ def _meant_index(app: App, number: int) -> int | None:
     return len(app.ports) - 1 if len(app.ports) in (1, number) else None
 
 
-def _meant_value(app: App, problem: LabelProblem) -> str | None:
+def _guess_value(app: App, problem: LabelProblem) -> str | None:
     """Return the value that a label with a bad value was probably meant to have, or None."""
     value, ending = app.labels[problem.label].strip(), problem.label.split("_", 2)[-1]
     if ending == "VHOST":
@@ -257,13 +267,13 @@ def _meant_value(app: App, problem: LabelProblem) -> str | None:
         return None  # not a typo: no valid value means TLS
 
     valid_values = _VALUES.get(ending, ("true", "false"))
-    suggestion = closest(value, valid_values) or next(
+    suggestion = find_closest_name(value, valid_values) or next(
         (word for word in valid_values if sorted(word) == sorted(value.lower())), None
     )
     return suggestion if suggestion != value and problem.fault is LabelFault.BAD_VALUE else None
 
 
-def _group_label(app: App, index: int) -> str:
+def _pick_group_label(app: App, index: int) -> str:
     """Return the name of the label that sets a port's group: the port's own if it has one, or else the app's."""
     port_label = f"HAPROXY_{index}_GROUP"
     return port_label if port_label in app.labels else "HAPROXY_GROUP"
@@ -271,21 +281,21 @@ def _group_label(app: App, index: int) -> str:
 
 def _is_for_usual_group(app: App, index: int) -> bool:
     """Return whether a port has no group or one of `USUAL_GROUPS`, and so is probably meant for this ingress."""
-    groups = app.labels.get(_group_label(app, index), "").replace(",", " ").split()
+    groups = app.labels.get(_pick_group_label(app, index), "").replace(",", " ").split()
     return not groups or not USUAL_GROUPS.isdisjoint(groups)
 
 
-def _group(app: App, route: IngressRoute, ingress: IngressFacts | None) -> Iterator[Notice]:
+def _check_group(app: App, route: IngressRoute, ingress: IngressFacts | None) -> Iterator[Notice]:
     """Yield a notice if none of a route's groups (`HAPROXY_GROUP`) is one that the ingress serves."""
     known_groups = ingress.groups if ingress else USUAL_GROUPS
     if not route.groups or not known_groups.isdisjoint(route.groups):
         return
 
-    field = _field(_group_label(app, route.index))
+    field = _format_label_field(_pick_group_label(app, route.index))
     message = f"is {', '.join(route.groups)}, which is not a group of the ingress, so the app would not be served"
     # A name such as external-2 is no typo. It more likely belongs to a second load balancer.
     misspelt = (group for group in route.groups if not re.fullmatch(rf"({'|'.join(USUAL_GROUPS)})[._-]?\w+", group))
-    if suggestion := next(filter(None, (closest(group, known_groups) for group in misspelt)), None):
+    if suggestion := next(filter(None, (find_closest_name(group, known_groups) for group in misspelt)), None):
         yield Notice(Code.NOT_SERVED, field, message, did_you_mean(suggestion, ""), suggestion)
     elif ingress and ingress.is_reported:
         yield Notice(
@@ -295,7 +305,7 @@ def _group(app: App, route: IngressRoute, ingress: IngressFacts | None) -> Itera
         yield Notice(Code.NO_EFFECT, field, f"is {', '.join(route.groups)}, which the ingress may not have")
 
 
-def _service_port(app: App, route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+def _check_service_port(app: App, route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
     """Yield a notice if an app asks for a service port outside the ranges that the ingress allows."""
     label = f"HAPROXY_{route.index}_PORT"
     is_requested = label in app.labels or bool(route.groups)
@@ -304,25 +314,25 @@ def _service_port(app: App, route: IngressRoute, ingress: IngressFacts) -> Itera
         message = f"asks for port {route.port} of the ingress, which is not in ingress.service_ports ({ranges})"
         fix = "choose a port in that range, or have it added to the inventory"
         if label in app.labels:
-            yield Notice(Code.NOT_SERVED, _field(label), message, fix)
+            yield Notice(Code.NOT_SERVED, _format_label_field(label), message, fix)
         else:
             yield Notice(Code.NO_EFFECT if route.hosts else Code.NOT_SERVED, port_field(app, route.index), message, fix)
 
 
-def _https(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+def _check_https_labels(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
     """Yield a notice for a redirect to HTTPS, and for HSTS, if the ingress cannot serve HTTPS."""
     if not (ingress.lacks_https and route.hosts):
         return
     fix = "remove it, or give the ingress a certificate"
     if route.redirects:
-        field = _field(f"HAPROXY_{route.index}_REDIRECT_TO_HTTPS")
+        field = _format_label_field(f"HAPROXY_{route.index}_REDIRECT_TO_HTTPS")
         yield Notice(Code.NOT_SERVED, field, "redirects to HTTPS, but the ingress has no certificate", fix)
     if route.hsts:
-        field = _field(f"HAPROXY_{route.index}_USE_HSTS")
+        field = _format_label_field(f"HAPROXY_{route.index}_USE_HSTS")
         yield Notice(Code.NO_EFFECT, field, "is ignored: the ingress has no certificate", fix)
 
 
-def _uncertified(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+def _check_certificates(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
     """Yield a notice for each host name of a route that no certificate of the ingress covers."""
     if ingress.certified is None:
         return
@@ -331,17 +341,17 @@ def _uncertified(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]
         if not is_address and {name, f"*.{name.partition('.')[2]}"}.isdisjoint(ingress.certified):
             message = f"has {name}, which no certificate of the ingress covers, so clients would refuse HTTPS"
             fix = "add it to ingress.domains, and run bootstrap"
-            yield Notice(Code.NO_EFFECT, _field(f"HAPROXY_{route.index}_VHOST"), message, fix)
+            yield Notice(Code.NO_EFFECT, _format_label_field(f"HAPROXY_{route.index}_VHOST"), message, fix)
 
 
-def _unpublished(routes: Sequence[IngressRoute], ingress: IngressFacts) -> Iterator[Notice]:
+def _check_public_group(routes: Sequence[IngressRoute], ingress: IngressFacts) -> Iterator[Notice]:
     """Yield a notice if an app is in a public group, but none of its ports becomes public."""
     public = [route for route in routes if ingress.is_public(route)]
     if public and not any(route.hosts or ingress.has_public_port(route) for route in public):
         fix = f"give a port a host name, or a group of its own such as HAPROXY_{public[0].index}_GROUP"
-        yield Notice(Code.NO_EFFECT, _field("HAPROXY_GROUP"), "makes none of the app's ports public", fix)
+        yield Notice(Code.NO_EFFECT, _format_label_field("HAPROXY_GROUP"), "makes none of the app's ports public", fix)
 
 
-def _field(label: str) -> str:
+def _format_label_field(label: str) -> str:
     """Return the path by which a notice refers to one of the app's labels."""
-    return f"/labels({shown_label(label)})"
+    return f"/labels({sanitize_label(label)})"

@@ -31,7 +31,7 @@ class Notice(NamedTuple):
     def is_mistake(self) -> bool:
         return self.code is not Code.NO_EFFECT and self.code not in RISKS
 
-    def about(self, id: str) -> Finding:
+    def to_finding(self, id: str) -> Finding:
         """Return this notice as a `Finding` about the app, pod or group with this id."""
         return Finding(self.code, id, self.field, self.message, self.fix, self.suggestion)
 

@@ -16,7 +16,7 @@ from mesosctl.shared.marathon_model.app import App, AppVolume, PortMapping
 from mesosctl.shared.marathon_model.group import Group, RunSpec, find_group, find_spec, parent
 from mesosctl.shared.marathon_model.kept_label import sizes_before
 from mesosctl.shared.marathon_model.mistakes.notice import Notice, did_you_mean
-from mesosctl.shared.marathon_model.mistakes.vocabulary import closest
+from mesosctl.shared.marathon_model.mistakes.vocabulary import find_closest_name
 from mesosctl.shared.marathon_model.secrets import secret_uses
 
 _PORT_VARIABLE = re.compile(r"\$(?:PORT([0-9]{1,4})\b|\{PORT([0-9]{1,4})\})")
@@ -34,7 +34,7 @@ _MOST_CANDIDATES = 200
 """The most ids in one group with which a missing dependency is compared."""
 
 
-def dangling(spec: RunSpec, root: Group) -> Iterator[Notice]:
+def check_references(spec: RunSpec, root: Group) -> Iterator[Notice]:
     """Yield a notice for each unused secret of an app or a pod, and for each dangling reference of an app.
 
     `root` is the tree of groups that contains the app or pod.
@@ -46,15 +46,15 @@ def dangling(spec: RunSpec, root: Group) -> Iterator[Notice]:
             yield Notice(Code.NO_EFFECT, f"/secrets({name})", "does not reach the task", fix)
 
     if isinstance(spec, App):
-        yield from _volumes(spec)
-        yield from _port_variables(spec)
-        yield from _placeholders(spec)
-        yield from _image_placeholder(spec)
-        yield from _check_ports(spec)
-        yield from _dependencies(spec, root)
+        yield from _check_volumes(spec)
+        yield from _check_port_variables(spec)
+        yield from _check_env_placeholders(spec)
+        yield from _check_image_name(spec)
+        yield from _check_health_check_ports(spec)
+        yield from _check_dependencies(spec, root)
 
 
-def _volumes(app: App) -> Iterator[Notice]:
+def _check_volumes(app: App) -> Iterator[Notice]:
     """Yield notices for mounts that refer to nothing, and for persistent volumes that a Docker app never mounts.
 
     A relative `hostPath` must refer to something in the sandbox, such as a persistent volume or a fetched file.
@@ -66,38 +66,40 @@ def _volumes(app: App) -> Iterator[Notice]:
 
     persistent_names = [volume.containerPath for volume in app.volumes if volume.persistent]
     files = [posixpath.basename(item.destPath or item.uri.partition("?")[0]) for item in app.fetch]
-    in_sandbox = _sandbox_entries(app, files)
-    unmounted = _unmounted(persistent_names, app)
+    in_sandbox = _list_sandbox_entries(app, files)
+    unmounted = _find_unmounted_volumes(persistent_names, app)
 
     suggested = set()
     for index, volume in enumerate(app.volumes):
-        if not volume.hostPath or volume.hostPath.startswith("/") or _top(volume.hostPath) in in_sandbox:
+        if not volume.hostPath or volume.hostPath.startswith("/") or _get_first_segment(volume.hostPath) in in_sandbox:
             continue
-        suggestion = closest(_top(volume.hostPath), [*persistent_names, *files]) or next(iter(unmounted), None)
+        suggestion = find_closest_name(_get_first_segment(volume.hostPath), [*persistent_names, *files]) or next(
+            iter(unmounted), None
+        )
         suggested.add(suggestion)
-        yield _unknown_volume(app, volume, f"/container/volumes({index})/hostPath", suggestion)
+        yield _make_unknown_volume_notice(app, volume, f"/container/volumes({index})/hostPath", suggestion)
 
     if docker:
         # A volume that was suggested for a misspelt mount needs no second notice. A volume that a rollback has kept is
         # unmounted on purpose.
         added_by_release = {name for name, size in sizes_before(app.labels).items() if not size}
-        yield from _volumes_outside_image(app, set(unmounted) - suggested - added_by_release)
+        yield from _report_unmounted_volumes(app, set(unmounted) - suggested - added_by_release)
 
 
-def _sandbox_entries(app: App, fetched_files: list[str]) -> set[str]:
+def _list_sandbox_entries(app: App, fetched_files: list[str]) -> set[str]:
     """Return the names in the sandbox with which a relative `hostPath` can begin."""
-    volumes = (_top(volume.containerPath) for volume in app.volumes if volume.hostPath is None)
-    destinations = (_top(item.destPath) for item in app.fetch if item.destPath)
+    volumes = (_get_first_segment(volume.containerPath) for volume in app.volumes if volume.hostPath is None)
+    destinations = (_get_first_segment(item.destPath) for item in app.fetch if item.destPath)
     return {*volumes, *fetched_files, *destinations, ".", ".."}
 
 
-def _unmounted(persistent: list[str], app: App) -> list[str]:
+def _find_unmounted_volumes(persistent: list[str], app: App) -> list[str]:
     """Return the persistent volumes that no mount refers to, and that the program is not told about."""
-    mounted = {_top(volume.hostPath) for volume in app.volumes if volume.hostPath}
+    mounted = {_get_first_segment(volume.hostPath) for volume in app.volumes if volume.hostPath}
     return [name for name in persistent if name not in mounted and not _is_mentioned(name, app)]
 
 
-def _volumes_outside_image(app: App, unmounted: set[str]) -> Iterator[Notice]:
+def _report_unmounted_volumes(app: App, unmounted: set[str]) -> Iterator[Notice]:
     """Yield a notice for each of the `unmounted` volumes, which a Docker container would see only in its sandbox."""
     for index, volume in enumerate(app.volumes):
         name = volume.containerPath
@@ -107,7 +109,7 @@ def _volumes_outside_image(app: App, unmounted: set[str]) -> Iterator[Notice]:
             yield Notice(Code.UNKNOWN_VOLUME, f"/container/volumes({index})/containerPath", message, fix)
 
 
-def _unknown_volume(app: App, volume: AppVolume, field: str, suggestion: str | None) -> Notice:
+def _make_unknown_volume_notice(app: App, volume: AppVolume, field: str, suggestion: str | None) -> Notice:
     """Return the notice for a mount whose relative `hostPath` refers to nothing in the sandbox."""
     problem = f"is {volume.hostPath}, which names no persistent volume and no fetched file"
     if suggestion is None and any(item.extract and _ARCHIVE.search(item.destPath or item.uri) for item in app.fetch):
@@ -119,7 +121,7 @@ def _unknown_volume(app: App, volume: AppVolume, field: str, suggestion: str | N
     return Notice(Code.UNKNOWN_VOLUME, field, f"{problem}, so its data would be lost at each restart", fix, suggestion)
 
 
-def _top(path: str) -> str:
+def _get_first_segment(path: str) -> str:
     return posixpath.normpath(path).partition("/")[0]
 
 
@@ -131,7 +133,7 @@ def _is_mentioned(name: str, app: App) -> bool:
     return any(name in text for text in texts)
 
 
-def _port_variables(app: App) -> Iterator[Notice]:
+def _check_port_variables(app: App) -> Iterator[Notice]:
     """Yield a notice for each variable such as `$PORT1` in `cmd` for which the app has no port."""
     port_count, command = len(app.ports), app.cmd or ""
     for number in dict.fromkeys(match[1] or match[2] for match in _PORT_VARIABLE.finditer(command)):
@@ -145,7 +147,7 @@ def _port_variables(app: App) -> Iterator[Notice]:
             )
 
 
-def _placeholders(app: App) -> Iterator[Notice]:
+def _check_env_placeholders(app: App) -> Iterator[Notice]:
     """Yield a notice for each value in `env` with a placeholder such as `${NAME}`, which Marathon does not substitute.
 
     It is only a warning if the task has that variable, because some programs substitute variables themselves. A value
@@ -163,7 +165,7 @@ def _placeholders(app: App) -> Iterator[Notice]:
             yield Notice(code, f"/env({name})", message, "write the value, use a secret, or set it in cmd")
 
 
-def _image_placeholder(app: App) -> Iterator[Notice]:
+def _check_image_name(app: App) -> Iterator[Notice]:
     """Yield a notice if the Docker image's name contains a variable, or ends as if a variable had been empty."""
     docker = app.container.docker if app.container else None
     if docker and (match := _IN_IMAGE.search(docker.image[:_LONGEST_WORD])):
@@ -175,7 +177,7 @@ def _image_placeholder(app: App) -> Iterator[Notice]:
         yield Notice(Code.UNKNOWN_REFERENCE, "/container/docker/image", f"is incomplete: {docker.image}", fix)
 
 
-def _check_ports(app: App) -> Iterator[Notice]:
+def _check_health_check_ports(app: App) -> Iterator[Notice]:
     """Yield a notice for each health check whose `port` was probably meant as a port of the container.
 
     In Kubernetes, a check's `port` is the container's. In a check that Marathon runs, it is a port of the agent.
@@ -194,17 +196,17 @@ def _check_ports(app: App) -> Iterator[Notice]:
             yield Notice(Code.UNKNOWN_REFERENCE, f"/healthChecks({index})/port", message, fix)
 
 
-def _dependencies(app: App, root: Group) -> Iterator[Notice]:
+def _check_dependencies(app: App, root: Group) -> Iterator[Notice]:
     """Yield a notice for each dependency that does not exist. It is a probable mistake if a similar id does."""
     for id in app.dependencies:
         if not (find_spec(root, id) or find_group(root, id)):
-            suggestion = _similar_id(id, app, root)
+            suggestion = _find_similar_id(id, app, root)
             code = Code.UNKNOWN_REFERENCE if suggestion else Code.NO_EFFECT
             message = f"lists {id}, which does not exist, so the app does not wait for it"
             yield Notice(code, "/dependencies", message, did_you_mean(suggestion, _IF_A_JOB), suggestion)
 
 
-def _similar_id(id: str, app: App, root: Group) -> str | None:
+def _find_similar_id(id: str, app: App, root: Group) -> str | None:
     """Return the id of an app or a pod whose name resembles that of a missing dependency, or None.
 
     The search covers the group of the missing id, the app's own group, and the root group, in that order.
@@ -212,6 +214,6 @@ def _similar_id(id: str, app: App, root: Group) -> str | None:
     for group in filter(None, (find_group(root, parent(id)), find_group(root, parent(app.id)), root)):
         neighbours = islice((other for part in (group.apps, group.pods) for other in part), _MOST_CANDIDATES)
         by_name = {posixpath.basename(other): other for other in neighbours if other != app.id}
-        if near := closest(posixpath.basename(id), by_name):
+        if near := find_closest_name(posixpath.basename(id), by_name):
             return by_name[near]
     return None

@@ -31,12 +31,12 @@ class Equivalent(NamedTuple):
         return f"did you mean {self.field}? {self.how}".rstrip()
 
 
-def _same(names: str, field: str | None, how: str = "") -> dict[str, Equivalent]:
+def _map_names(names: str, field: str | None, how: str = "") -> dict[str, Equivalent]:
     """Return table entries that give each of the space-separated `names` the same equivalent."""
-    return {_plain(name): Equivalent(field, how) for name in names.split()}
+    return {_normalize_name(name): Equivalent(field, how) for name in names.split()}
 
 
-def _plain(name: str) -> str:
+def _normalize_name(name: str) -> str:
     """Return a name in a form in which `health_check`, `health-check` and `HealthCheck` are equal."""
     return name[:_LONGEST_NAME].lower().replace("_", "").replace("-", "").strip()
 
@@ -44,39 +44,43 @@ def _plain(name: str) -> str:
 _DOCKER_OPTION = "Each is an option of docker run: {key: NAME, value: VALUE}."
 _BRIDGE = "It also needs networks: [{mode: container/bridge}]."
 _OF_ANY_TOOL: dict[str, Equivalent] = {
-    **_same("memory ram mem_limit mem_reservation", "mem", "It is a number of MB."),
-    **_same("cpu cpu_count cpu_shares cpu_quota cores", "cpus", "It is a number of cores, such as 0.5."),
-    **_same("environment envs variables", "env", "It is an object of names and values."),
-    **_same("env_file envFrom", None, "list the variables in env, and keep passwords in secrets"),
-    **_same("command", "cmd", "It is one line for the shell; a list goes into args."),
-    **_same("restart restartPolicy", None, "remove it: an app is always restarted; what runs once is a job"),
-    **_same("build dockerfile", None, "build and push the image first, and set container.docker.image"),
-    **_same("initContainers post_start pre_stop", None, "make it a part of the command, or run it as a job"),
-    **_same("configs configMap configMaps", "secrets", "A secret can be a file."),
-    **_same("imagePullSecrets", None, "put the registry's login into the inventory's docker.logins"),
-    **_same("namespace", None, "make it a part of the id, as in /shop/web"),
-    **_same("spec template metadata apiVersion services", None, "translate the file; docs/migrating.md has a table"),
+    **_map_names("memory ram mem_limit mem_reservation", "mem", "It is a number of MB."),
+    **_map_names("cpu cpu_count cpu_shares cpu_quota cores", "cpus", "It is a number of cores, such as 0.5."),
+    **_map_names("environment envs variables", "env", "It is an object of names and values."),
+    **_map_names("env_file envFrom", None, "list the variables in env, and keep passwords in secrets"),
+    **_map_names("command", "cmd", "It is one line for the shell; a list goes into args."),
+    **_map_names("restart restartPolicy", None, "remove it: an app is always restarted; what runs once is a job"),
+    **_map_names("build dockerfile", None, "build and push the image first, and set container.docker.image"),
+    **_map_names("initContainers post_start pre_stop", None, "make it a part of the command, or run it as a job"),
+    **_map_names("configs configMap configMaps", "secrets", "A secret can be a file."),
+    **_map_names("imagePullSecrets", None, "put the registry's login into the inventory's docker.logins"),
+    **_map_names("namespace", None, "make it a part of the id, as in /shop/web"),
+    **_map_names(
+        "spec template metadata apiVersion services", None, "translate the file; docs/migrating.md has a table"
+    ),
 }
 _OF_APPS: dict[str, Equivalent] = {
     **_OF_ANY_TOOL,
-    **_same("replicas replicaCount scale count", "instances"),
-    **_same("deploy", None, "set instances, cpus, mem and constraints at the top of the definition"),
-    **_same("resources requests limits", None, "set cpus and mem (in MB); a higher limit goes into resourceLimits"),
-    **_same("entrypoint", "cmd", "It replaces the image's entry point, and is run by a shell."),
-    **_same("port expose", "container.portMappings", _BRIDGE),
-    **_same("volume volumeMounts mounts volumes_from volumeClaimTemplates storage", "container.volumes"),
-    **_same("depends_on links needs", "dependencies"),
-    **_same("livenessProbe startupProbe health", "healthChecks"),
-    **_same("readinessProbe", "readinessChecks"),
-    **_same("network_mode hostNetwork", "networks"),
-    **_same("nodeSelector nodeName affinity placement tolerations topologySpreadConstraints", "constraints"),
-    **_same("strategy update_config updateStrategy", "upgradeStrategy"),
-    **_same("stop_grace_period terminationGracePeriodSeconds", "taskKillGracePeriodSeconds"),
-    **_same("pull_policy imagePullPolicy", "container.docker.forcePullImage"),
-    **_same("securityContext runAsUser", "user"),
-    **_same("host hosts domain ingress vhost", "labels.HAPROXY_0_VHOST", "It also needs HAPROXY_GROUP: external."),
-    **_same("schedule schedules cron run", None, "this is a field of a job; use mesosctl job apply"),
-    **_same(
+    **_map_names("replicas replicaCount scale count", "instances"),
+    **_map_names("deploy", None, "set instances, cpus, mem and constraints at the top of the definition"),
+    **_map_names(
+        "resources requests limits", None, "set cpus and mem (in MB); a higher limit goes into resourceLimits"
+    ),
+    **_map_names("entrypoint", "cmd", "It replaces the image's entry point, and is run by a shell."),
+    **_map_names("port expose", "container.portMappings", _BRIDGE),
+    **_map_names("volume volumeMounts mounts volumes_from volumeClaimTemplates storage", "container.volumes"),
+    **_map_names("depends_on links needs", "dependencies"),
+    **_map_names("livenessProbe startupProbe health", "healthChecks"),
+    **_map_names("readinessProbe", "readinessChecks"),
+    **_map_names("network_mode hostNetwork", "networks"),
+    **_map_names("nodeSelector nodeName affinity placement tolerations topologySpreadConstraints", "constraints"),
+    **_map_names("strategy update_config updateStrategy", "upgradeStrategy"),
+    **_map_names("stop_grace_period terminationGracePeriodSeconds", "taskKillGracePeriodSeconds"),
+    **_map_names("pull_policy imagePullPolicy", "container.docker.forcePullImage"),
+    **_map_names("securityContext runAsUser", "user"),
+    **_map_names("host hosts domain ingress vhost", "labels.HAPROXY_0_VHOST", "It also needs HAPROXY_GROUP: external."),
+    **_map_names("schedule schedules cron run", None, "this is a field of a job; use mesosctl job apply"),
+    **_map_names(
         "working_dir workdir hostname cap_add cap_drop devices dns dns_search extra_hosts init ipc logging pid "
         "read_only security_opt shm_size stop_signal sysctls tmpfs ulimits",
         "container.docker.parameters",
@@ -84,103 +88,103 @@ _OF_APPS: dict[str, Equivalent] = {
     ),
 }
 _OF_PORTS = {
-    **_same("port target targetPort", "containerPort"),
-    **_same("published nodePort", "hostPort", "For a port of the ingress, set servicePort."),
+    **_map_names("port target targetPort", "containerPort"),
+    **_map_names("published nodePort", "hostPort", "For a port of the ingress, set servicePort."),
 }
 _OF_PARTS_OF_APPS: dict[str, dict[str, Equivalent]] = {
     "container.portMappings": _OF_PORTS,
     "container.docker.portMappings": _OF_PORTS,
-    "portDefinitions": _same("containerPort hostPort target targetPort", "container.portMappings", _BRIDGE),
+    "portDefinitions": _map_names("containerPort hostPort target targetPort", "container.portMappings", _BRIDGE),
     "container.docker": {
-        **_same("tag", "image", "The tag is a part of it, as in nginx:1.27."),
-        **_same("ports", "container.portMappings", _BRIDGE),
+        **_map_names("tag", "image", "The tag is a part of it, as in nginx:1.27."),
+        **_map_names("ports", "container.portMappings", _BRIDGE),
     },
-    "container": _same("ports", "portMappings", _BRIDGE),
+    "container": _map_names("ports", "portMappings", _BRIDGE),
     "container.volumes": {
-        **_same("mountPath target", "containerPath"),
-        **_same("source subPath", "hostPath"),
-        **_same("readOnly", "mode", "It is RO or RW."),
-        **_same("persistentVolumeClaim", "persistent"),
+        **_map_names("mountPath target", "containerPath"),
+        **_map_names("source subPath", "hostPath"),
+        **_map_names("readOnly", "mode", "It is RO or RW."),
+        **_map_names("persistentVolumeClaim", "persistent"),
     },
     "healthChecks": {
-        **_same("test exec cmd", "command.value", "It also needs protocol: COMMAND."),
-        **_same("httpGet url", "path"),
-        **_same("tcpSocket type", "protocol"),
-        **_same("interval periodSeconds", "intervalSeconds"),
-        **_same("timeout", "timeoutSeconds"),
-        **_same("retries failureThreshold", "maxConsecutiveFailures"),
-        **_same("start_period initialDelaySeconds", "gracePeriodSeconds"),
+        **_map_names("test exec cmd", "command.value", "It also needs protocol: COMMAND."),
+        **_map_names("httpGet url", "path"),
+        **_map_names("tcpSocket type", "protocol"),
+        **_map_names("interval periodSeconds", "intervalSeconds"),
+        **_map_names("timeout", "timeoutSeconds"),
+        **_map_names("retries failureThreshold", "maxConsecutiveFailures"),
+        **_map_names("start_period initialDelaySeconds", "gracePeriodSeconds"),
     },
     "upgradeStrategy": {
-        **_same("maxSurge", "maximumOverCapacity", "It is a fraction of instances."),
-        **_same("maxUnavailable", "minimumHealthCapacity", "It is the fraction of instances that must stay."),
+        **_map_names("maxSurge", "maximumOverCapacity", "It is a fraction of instances."),
+        **_map_names("maxUnavailable", "minimumHealthCapacity", "It is the fraction of instances that must stay."),
     },
-    "fetch": _same("url", "uri"),
+    "fetch": _map_names("url", "uri"),
 }
 """Equivalents that apply only inside one part of an app, by the path of that part."""
 _OF_PODS: dict[str, Equivalent] = {
     **_OF_ANY_TOOL,
-    **_same("replicas count", "scaling.instances"),
-    **_same("env", "environment"),
-    **_same("command cmd args entrypoint", "exec.command", "It belongs to a container, and has shell or argv."),
-    **_same("ports portMappings", "endpoints", "They belong to a container."),
-    **_same("livenessProbe readinessProbe healthChecks", "healthCheck", "It belongs to a container."),
-    **_same("limits", "resourceLimits"),
-    **_same("nodeSelector affinity", "scheduling.placement.constraints"),
-    **_same("dependencies depends_on", None, "a pod has none; give them to its group"),
+    **_map_names("replicas count", "scaling.instances"),
+    **_map_names("env", "environment"),
+    **_map_names("command cmd args entrypoint", "exec.command", "It belongs to a container, and has shell or argv."),
+    **_map_names("ports portMappings", "endpoints", "They belong to a container."),
+    **_map_names("livenessProbe readinessProbe healthChecks", "healthCheck", "It belongs to a container."),
+    **_map_names("limits", "resourceLimits"),
+    **_map_names("nodeSelector affinity", "scheduling.placement.constraints"),
+    **_map_names("dependencies depends_on", None, "a pod has none; give them to its group"),
 }
 _OF_JOBS: dict[str, Equivalent] = {
     **_OF_ANY_TOOL,
-    **_same("image container", "run.docker.image"),
-    **_same("schedule cron", "schedules", "It is a list: [{id: nightly, cron: '0 3 * * *'}]."),
-    **_same("restartPolicy backoffLimit", "run.restart"),
-    **_same("fetch uris", "run.artifacts"),
-    **_same("suspend", "enabled", "It belongs to the schedule."),
+    **_map_names("image container", "run.docker.image"),
+    **_map_names("schedule cron", "schedules", "It is a list: [{id: nightly, cron: '0 3 * * *'}]."),
+    **_map_names("restartPolicy backoffLimit", "run.restart"),
+    **_map_names("fetch uris", "run.artifacts"),
+    **_map_names("suspend", "enabled", "It belongs to the schedule."),
 }
 _DESCRIPTIVE = frozenset({"name", "id", "version", "kind"})
 """Fields that are never reported as misplaced. They exist in other places, but people also write them as notes."""
 
 
-def closest(name: str, known: Iterable[str]) -> str | None:
+def find_closest_name(name: str, known: Iterable[str]) -> str | None:
     """Return the known name of which `name` is probably a misspelling, or None."""
     # Imported here, so that reading a definition without a mistake does not have to load it.
     import difflib
 
-    by_normalized_name = {_plain(candidate): candidate for candidate in known}
-    matches = difflib.get_close_matches(_plain(name), by_normalized_name, 1, _SIMILAR)
+    by_normalized_name = {_normalize_name(candidate): candidate for candidate in known}
+    matches = difflib.get_close_matches(_normalize_name(name), by_normalized_name, 1, _SIMILAR)
     return by_normalized_name[matches[0]] if matches else None
 
 
-def equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
+def find_equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
     """Return Marathon's equivalent of a field of Compose or Kubernetes, or the right place for a misplaced field.
 
     `within` is the path of the object in which the unknown field `name` stands. The result is None if there is no
     guess.
     """
-    normalized = _plain(name)
+    normalized = _normalize_name(name)
     if kind == "app" and normalized in _OF_PARTS_OF_APPS.get(within, ()):
         return _OF_PARTS_OF_APPS[within][normalized]
 
     foreign_fields = _OF_PODS if kind == "pod" else _OF_APPS
     if kind == "group":
-        is_of_app = normalized in foreign_fields or normalized in _places("app")
+        is_of_app = normalized in foreign_fields or normalized in _index_field_paths("app")
         return Equivalent(None, "a group passes nothing on to its apps; set it in each") if is_of_app else None
     if normalized in foreign_fields:
         return foreign_fields[normalized]
-    place = _places(kind).get(normalized)
+    place = _index_field_paths(kind).get(normalized)
     return Equivalent(place) if place else None
 
 
-def job_field_advice(name: str, siblings: Iterable[str]) -> str:
+def suggest_job_field(name: str, siblings: Iterable[str]) -> str:
     """Return advice on what to write in place of an unknown field of a job, or "" if there is none."""
-    if suggestion := closest(name, siblings):
+    if suggestion := find_closest_name(name, siblings):
         return Equivalent(suggestion).advice
-    counterpart = _OF_JOBS.get(_plain(name))
+    counterpart = _OF_JOBS.get(_normalize_name(name))
     return counterpart.advice if counterpart else ""
 
 
 @cache
-def _places(kind: Kind) -> dict[str, str]:
+def _index_field_paths(kind: Kind) -> dict[str, str]:
     """Return the shortest path at which each field of a definition may stand, by the field's normalized name.
 
     Older forms of fields, which Marathon converts to newer ones, are left out.
@@ -190,7 +194,7 @@ def _places(kind: Kind) -> dict[str, str]:
         if isinstance(treatment, Implemented) and not treatment.becomes:
             steps = path.partition(".*")[0].split(".")
             for depth, name in enumerate(steps, 1):
-                known_path = places.get(_plain(name))
+                known_path = places.get(_normalize_name(name))
                 if name not in _DESCRIPTIVE and (known_path is None or known_path.count(".") >= depth):
-                    places[_plain(name)] = ".".join(steps[:depth])
+                    places[_normalize_name(name)] = ".".join(steps[:depth])
     return places
