@@ -105,7 +105,7 @@ def running_engine() -> DockerEngine:
         raise RefusedError("building needs root", fix=f"sudo python3 {shlex.join(sys.argv)}")
 
     docker = DockerEngine()
-    if not shutil.which("docker") or not docker.answers():
+    if not shutil.which("docker") or not docker.is_responding():
         raise RefusedError("no Docker engine answers", fix=f"{INSTALL}, and start the engine")
     return docker
 

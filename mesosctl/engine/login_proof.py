@@ -108,9 +108,10 @@ def _test_new_login(run: Run, host: Host, extra_message: str = "") -> None:
 
         facts = run.facts.get(host.name)
         upgrade = "apt-get install openssh-server" if facts and facts.family == "debian" else "dnf upgrade 'openssh*'"
+        self_test = _run_sshd_self_test(run, host)
         raise TransportError(
             LOGIN_LOST,
-            f"a new SSH login fails since packages were changed: {error.what}{_run_sshd_self_test(run, host)}{extra_message}",
+            f"a new SSH login fails since packages were changed: {error.what}{self_test}{extra_message}",
             host=host.name,
             fix=f"keep any open SSH session to this host. There, or on its console, run `sshd -t`, `{upgrade}` and "
             "`systemctl restart sshd`. Do not run this again until you can log in: other hosts would be next",

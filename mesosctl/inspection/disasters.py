@@ -89,7 +89,8 @@ def detect_lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | 
         tasks = _find_forgotten_tasks(cluster, facts, running)
         if not tasks:
             return None
-        evidence = f"it is running without the state of the Marathon that started {_describe_tasks(tasks)}. They are still running"
+        task_list = _describe_tasks(tasks)
+        evidence = f"it is running without the state of the Marathon that started {task_list}. They are still running"
         return Problem(LOST_DATA, servers, evidence, RESTORE, title="ZooKeeper has lost its data")
 
     # A stopped ZooKeeper has lost its data if its directories were emptied, and no server has any commits.

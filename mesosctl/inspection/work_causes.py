@@ -131,7 +131,8 @@ def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collec
         hosts = tuple(sorted({host for app in apps for host in app.hosts}))
         match cause:
             case "volume":
-                fix = f"`mesosctl volume list` shows whether the agent has it in its trash; {_explain_giving_up_volume(apps[0])}"
+                giving_up = _explain_giving_up_volume(apps[0])
+                fix = f"`mesosctl volume list` shows whether the agent has it in its trash; {giving_up}"
                 yield _make_app_cause("missing-volume", "an agent does not offer a volume", hosts, apps, fix)
             case "unreachable":
                 fix = _explain_reconnecting(hosts[0] if hosts else "HOST")

@@ -37,10 +37,11 @@ def require_lost_hosts(path: Path, present: str, new: str) -> None:
     """
     kept = _read_lost_hosts(path, new)
     if dropped := [address for address in _read_lost_hosts(path, present) if address not in kept]:
+        lost_hosts_setting = format_lost_hosts_setting((*kept, *dropped))
         raise RefusedError(
             f"the file has {', '.join(dropped)} in lost_hosts and Ansible's variables do not, so it was left unchanged",
             where=str(path),
-            fix=f"set {format_lost_hosts_setting((*kept, *dropped))}. If the block is no longer needed, delete the file",
+            fix=f"set {lost_hosts_setting}. If the block is no longer needed, delete the file",
         )
 
 

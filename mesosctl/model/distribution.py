@@ -270,8 +270,8 @@ CAPABILITIES: Mapping[MesosKind | MarathonKind, frozenset[Capability]] = {
 """The capabilities of each implementation. A cluster has those of its Mesos together with those of its Marathon.
 
 The two are determined separately. The inventory's `distribution` decides which Mesos runs, so `Cluster.can` answers
-only for that. Only the hosts know which Marathon they run (see `mesosctl.tasks.safety_checks.runtime.detect_marathon_kind`). A
-test compares the table in the README with this one.
+only for that. Only the hosts know which Marathon they run (see
+`mesosctl.tasks.safety_checks.runtime.detect_marathon_kind`). A test compares the table in the README with this one.
 """
 
 

@@ -201,7 +201,7 @@ class SshTransport:
                 error, endpoint, silent=protocol is not None and protocol.wire.gave_up
             ) from None
 
-        connection.transport.wire.relax()
+        connection.transport.wire.lift_login_timeout()
         return connection
 
     def _connect_to_bastion(

@@ -98,7 +98,7 @@ def mirror_zookeeper(mirror: Path, code: Path) -> None:
 def ensure_image(
     docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release, *, firewalld: bool
 ) -> str:
-    """In place of `mesosctl.lab.image.ensure_debian_image`, and under its lock: the image's name, built where it is missing."""
+    """Return the image's name, and build it if it is missing. Replaces `ensure_debian_image`, and uses its lock."""
     plain, baked = (ensure_debian_image(docker, kind, progress, release) for kind in (ImageKind.PLAIN, ImageKind.BAKED))
     files = [path.read_bytes() for path in sorted(RECIPE.iterdir())]
     digest = hashlib.sha256(b"\0".join([plain.encode(), baked.encode(), *files])).hexdigest()

@@ -110,9 +110,8 @@ class AddUserView(UserView):
         name = plan.user.name
         # The plan asks a question only if it replaces an existing user.
         if plan.question:
-            echo(
-                f"{name} will get a new password and the level {_describe_rights(plan.user)}. The old one will stop working."
-            )
+            rights = _describe_rights(plan.user)
+            echo(f"{name} will get a new password and the level {rights}. The old one will stop working.")
         elif dry_run:
             echo(f"{name} will be added with the level {_describe_rights(plan.user)}.")
 

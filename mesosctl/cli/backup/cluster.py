@@ -156,7 +156,8 @@ def _describe_volume_plan(plan: BackupPlan) -> Iterator[str]:
     for unowned in plan.unowned:
         yield f"not the volume {unowned.id} on {unowned.host}, which no app has: use mesosctl volume export"
     if plan.interrupted:
-        yield f"{list_some(plan.interrupted, 'in all')}: each instance will be stopped {describe_pause_length(plan.copies_locally)}"
+        pause_length = describe_pause_length(plan.copies_locally)
+        yield f"{list_some(plan.interrupted, 'in all')}: each instance will be stopped {pause_length}"
 
 
 def _describe_omitted_volumes(archive: Contents, explained: Sequence[str] = ()) -> Iterator[str]:

@@ -131,7 +131,8 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
 
     yield from map(format_endangered_entry, plan.endangered)
     for volume in plan.newer:
-        line = f"{describe_volume(volume)} may have newer data, and will not be used; {_advise_on_newer_volume(volume, plan)}"
+        next_step = _advise_on_newer_volume(volume, plan)
+        line = f"{describe_volume(volume)} may have newer data, and will not be used; {next_step}"
         yield click.style(line, fg="yellow")
 
 

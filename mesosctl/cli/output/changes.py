@@ -102,7 +102,8 @@ def _summarize_stage(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[s
     if additions := [change for change in changes if get_added_kind(change.result) not in ("", "package")]:
         counts = Counter(get_added_kind(change.result) for change in additions)
         hosts = list(dict.fromkeys(host for change in additions for host in change.hosts))
-        yield f"add {', '.join(_format_count(kind, count) for kind, count in counts.items())} {_format_hosts(hosts, total)}"
+        summary = ", ".join(_format_count(kind, count) for kind, count in counts.items())
+        yield f"add {summary} {_format_hosts(hosts, total)}"
 
     installs = [change.result.effects[0] for change in changes if get_added_kind(change.result) == "package"]
     if packages := dict.fromkeys(name for effect in installs for name in effect.target.split()):

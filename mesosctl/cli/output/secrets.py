@@ -70,8 +70,9 @@ class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
 class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
     def show_plan(self, plan: SecretRollbackPlan, *, dry_run: bool) -> None:
         if dry_run:
+            changed_at = _format_to_minute(plan.target.changed_at)
             echo(
-                f"{self._name} would return to the value that was set at {_format_to_minute(plan.target.changed_at)} UTC",
+                f"{self._name} would return to the value that was set at {changed_at} UTC",
                 escape=True,
             )
 

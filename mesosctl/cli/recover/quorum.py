@@ -158,7 +158,8 @@ def _describe_rebuild(plan: Rebuild) -> Iterator[str]:
     """Yield the lines of a rebuild's plan: whose data are used, which servers remain, what is lost, and what
     restarts.
     """
-    yield f"ZooKeeper will be rebuilt from the data of {plan.newest} (last transaction: {_format_last_transactions(plan.survivors)})"
+    transactions = _format_last_transactions(plan.survivors)
+    yield f"ZooKeeper will be rebuilt from the data of {plan.newest} (last transaction: {transactions})"
     yield "changes that only the lost servers had will be gone"
     if not plan.resumed:
         yield f"each survivor will first copy its data to {plan.after.zookeeper.data_dir}/{plan.copy_name}"

@@ -127,9 +127,8 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
         if plan.volume:
             echo(f"  {describe_volume(plan.entry)} will be moved to\n    {plan.volume.path}")
             if not plan.volume.empty:
-                echo(
-                    f"  the current contents of that volume ({format_used_size(plan.volume)}) {describe_trash_fate(plan.volume)}"
-                )
+                used_size = format_used_size(plan.volume)
+                echo(f"  the current contents of that volume ({used_size}) {describe_trash_fate(plan.volume)}")
         elif plan.pending:
             echo(f"  {describe_volume(plan.entry)} will become the next volume of {owner} on that disk")
             if not plan.entry.trash_keeps():

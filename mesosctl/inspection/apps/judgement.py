@@ -4,8 +4,8 @@ A release is a deployment of new code or configuration. It works once its instan
 their URLs. While a command waits for that, it passes each "snapshot" (the apps' state at one poll) to a `Judgement`.
 
 A "symptom" is a sign of trouble, such as repeated crashes or an instance that cannot be placed. Our Marathon measures
-the symptoms, and the shared function `find_release_failure` decides whether they amount to a failure. Apache's Marathon and
-ours before 0.4 measure none, so for them the symptoms are derived from the snapshots here.
+the symptoms, and the shared function `find_release_failure` decides whether they amount to a failure. Apache's Marathon
+and ours before 0.4 measure none, so for them the symptoms are derived from the snapshots here.
 """
 
 from __future__ import annotations

@@ -78,10 +78,11 @@ def judge_control_machine(facts: Mapping[str, Facts]) -> Iterator[Problem]:
     hosts_ahead = compute_median_offset(facts).certain
     if abs(hosts_ahead) <= OWN_CLOCK_SECONDS:
         return
+    direction = "behind" if hosts_ahead > 0 else "ahead of"
     yield Problem(
         CLOCK_SKEW,
         (),
-        f"this machine's clock is {format_duration(abs(hosts_ahead))} {'behind' if hosts_ahead > 0 else 'ahead of'} the "
+        f"this machine's clock is {format_duration(abs(hosts_ahead))} {direction} the "
         "hosts'; it dates certificates, backups and the audit log",
         "set the clock that is wrong, and run a time service there",
         severity=Severity.WARNING,

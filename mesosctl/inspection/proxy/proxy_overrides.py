@@ -180,5 +180,6 @@ def _make_file_override(tool: str, path: str, value: str, expected: str) -> Prox
         fix += ", then drain the host and restart Docker, which can end its containers"
     elif tool == "maven":
         fix = "`mesosctl proxy set` puts the inventory's proxy first again"
-    message = f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {_describe_difference(value, expected)}"
+    difference = _describe_difference(value, expected)
+    message = f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {difference}"
     return ProxyOverride(tool=tool, path=path, message=message, fix=fix)

@@ -71,7 +71,8 @@ def _describe_agent_deadlines(cluster: Cluster, stopping: Sequence[Host], facts:
     for seconds, hosts in sorted(hosts_of_tasks.items()):
         if seconds < FOREVER_SECONDS:
             tasks = f"{plural(len(hosts), 'task')} on {host_list(list(dict.fromkeys(hosts)), 60)}"
-            yield f"{tasks} will end after {format_duration(seconds)} without an agent (recovery_timeout at their start)."
+            duration = format_duration(seconds)
+            yield f"{tasks} will end after {duration} without an agent (recovery_timeout at their start)."
 
 
 def _estimate_recovery_timeout(facts: Facts) -> float:

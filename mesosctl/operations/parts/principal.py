@@ -54,8 +54,9 @@ def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
 
 def announce_change(run: ApplyingRun, cluster: Cluster) -> None:
     """Add to the report of a dry run what the change of the principal will do."""
+    new_principal = principal.get_declared_principal(cluster) or "none"
     text = (
-        f"becomes {principal.get_declared_principal(cluster) or 'none'}: Marathons and agents will stop, the leading master will "
+        f"becomes {new_principal}: Marathons and agents will stop, the leading master will "
         "restart, and all will start again. Tasks will keep running"
     )
     for host in run.alive:

@@ -144,8 +144,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         is_or_are = "Is" if len(self._lost) == 1 else "Are"
         rebuilding = after.accepting(*OVERRIDDEN)
+        lost_hosts = host_list(self.list_lost_hosts(), 60)
         return Rebuild(
-            question=f"{is_or_are} {host_list(self.list_lost_hosts(), 60)} permanently switched off? To confirm, type {ANSWER}",
+            question=f"{is_or_are} {lost_hosts} permanently switched off? To confirm, type {ANSWER}",
             answer=ANSWER,
             changes=[
                 PlannedRun(
@@ -236,9 +237,10 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             host.name for host in after.cluster.hosts if host.roles & DECISIVE and host.name not in after.facts
         ]
         if unreachable:
+            all_lost_hosts = " ".join([*self.list_lost_hosts(), *unreachable])
             raise RefusedError(
                 f"{host_list(unreachable, 60)} cannot be reached either; nothing was changed",
-                fix=f"bring it back, or list it too: mesosctl recover quorum {' '.join([*self.list_lost_hosts(), *unreachable])}",
+                fix=f"bring it back, or list it too: mesosctl recover quorum {all_lost_hosts}",
             )
 
     def _find_signs_of_life(self, context: ClusterReader) -> list[Problem]:

@@ -4,7 +4,8 @@ The control machine, where mesosctl runs, keeps the cluster's certificates and p
 is one certificate authority (CA) with one set of passwords, and a "rotation" replaces one generation by the next.
 
 The hosts have all passwords and their own certificates, but not the CA's private key. So what they have is stored as
-the old generation of a rotation that has just begun. `secure.rotate_secrets` then finishes that rotation, without an outage.
+the old generation of a rotation that has just begun. `secure.rotate_secrets` then finishes that rotation, without an
+outage.
 """
 
 from __future__ import annotations

@@ -106,7 +106,8 @@ def build_status_script(cluster: Cluster, host: Host) -> str:
     port, and then reports which program that is.
     """
     report = f'"$(cat {service.STATUS_FILE} 2>/dev/null)"'
-    return f"if {service.build_response_test(cluster)}; then tell ingress {report}; else tell ingress_closed {report}; fi\n"
+    is_responding = service.build_response_test(cluster)
+    return f"if {is_responding}; then tell ingress {report}; else tell ingress_closed {report}; fi\n"
 
 
 def parse_status(answer: PrintedValues) -> IngressState:

@@ -90,7 +90,8 @@ def list_managed_files(facts: Facts) -> list[str]:
 
 def build_response_test(cluster: Cluster) -> str:
     """Return a shell command that succeeds if the host's HAProxy responds to a request."""
-    return f"{make_request_command('127.0.0.1', str(cluster.settings(Ingress).http_port), '/')} | grep -q '^No app has this host name'"
+    request = make_request_command("127.0.0.1", str(cluster.settings(Ingress).http_port), "/")
+    return f"{request} | grep -q '^No app has this host name'"
 
 
 def build_certificate_files(cluster: Cluster, host: Host) -> dict[str, str]:

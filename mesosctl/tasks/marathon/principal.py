@@ -65,7 +65,8 @@ def build_registration_wait(cluster: Cluster, host: Host) -> Command:
     It succeeds at once on a master that is not the leader.
     """
     follows = f'[ "$({mesos_service.build_leadership_query(cluster, host)})" = follower ]'
-    check = f"""{follows} || {_build_framework_query(cluster, host)} | {_build_principal_filter(cluster)} | grep -q '"connected":true'"""
+    framework_query = _build_framework_query(cluster, host)
+    check = f"""{follows} || {framework_query} | {_build_principal_filter(cluster)} | grep -q '"connected":true'"""
     return Command(
         name="Marathon is registered",
         check=check,

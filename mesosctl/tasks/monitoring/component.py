@@ -134,7 +134,8 @@ def _describe_failed_deliveries(answer: PrintedValues, host: str) -> Iterator[st
     failing = {(sample["metric"]["host"], sample["metric"]["integration"]) for sample in samples}
     for integration, kind in alertmanager.INTEGRATIONS.items():
         if (host, integration) in failing:
-            yield f"{kind}: {alertmanager.find_failure_reason(integration, answer.all('alertmanager_error')) or 'no answer'}"
+            reason = alertmanager.find_failure_reason(integration, answer.all("alertmanager_error"))
+            yield f"{kind}: {reason or 'no answer'}"
 
 
 def find_delivery_problems(state: PrometheusState) -> Iterator[Problem]:

@@ -183,7 +183,8 @@ def _check_cluster_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator
     if own_id and (
         foreign_hosts := tuple(name for name, host in facts.items() if _get_cluster_id(host) not in ("", own_id))
     ):
-        what = f"belongs to another cluster, whose id is {_get_cluster_id(facts[foreign_hosts[0]])[:8]} instead of {own_id[:8]}"
+        foreign_id = _get_cluster_id(facts[foreign_hosts[0]])
+        what = f"belongs to another cluster, whose id is {foreign_id[:8]} instead of {own_id[:8]}"
         yield Problem(OTHER_CLUSTER, foreign_hosts, what, MOVE, may_be_accepted=True)
 
 
@@ -203,7 +204,8 @@ def _check_common_members(
         others = {address for address in (*servers, *host_facts.identity.agents) if names.get(address) != name}
         is_server = name in map(names.get, servers)
         if is_server and others and not any(other in names or other in cluster.lost_hosts for other in others):
-            what = f"is a server of a cluster with {list_some(sorted(others), 'hosts')}, and the inventory has none of these"
+            other_hosts = list_some(sorted(others), "hosts")
+            what = f"is a server of a cluster with {other_hosts}, and the inventory has none of these"
             fix = "check the inventory and the addresses in it. If those hosts are gone, it is the same cluster"
             yield Problem(OTHER_CLUSTER, (name,), what, fix, may_be_accepted=True)
 

@@ -72,9 +72,10 @@ def _check_registry_location(cluster: Cluster, facts: Mapping[str, Facts]) -> It
 
     for (old, new, runtime_kind), names in hosts_by_move.items():
         if old.startswith("/") and new.startswith("/"):
+            parent = _get_parent_folder(new)
             fix = (
                 f"move it by hand, one master after the other, each with --limit HOST: `mesosctl stop-cluster`, "
-                f"`mesosctl exec -- sh -c 'mkdir -p {_get_parent_folder(new)} && cp -a {old} {_get_parent_folder(new)}/'`, `mesosctl "
+                f"`mesosctl exec -- sh -c 'mkdir -p {parent} && cp -a {old} {parent}/'`, `mesosctl "
                 "bootstrap --accept mesos-foreign`, `mesosctl start-cluster`"
             )
         else:
@@ -156,10 +157,11 @@ def _check_unreached_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> It
     kinds = {runtime.predict_runtime(cluster, facts[name], "mesos-master", "") for name in reached}
     if are_all_new and kinds != {tarball.BUNDLED}:
         unseen = [name for name in masters if name not in facts]
+        unseen_masters = list_some(unseen, "masters")
         yield Problem(
             "mesos-unseen",
             (),
-            f"{list_some(unseen, 'masters')} could not be asked for its replicated log, and the other masters have none: if "
+            f"{unseen_masters} could not be asked for its replicated log, and the other masters have none: if "
             "it has one, they would create a second one, which can corrupt the registry",
             "run this again when all masters can be reached; or, if there was no master yet, accept this",
             may_be_accepted=True,

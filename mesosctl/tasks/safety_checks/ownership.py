@@ -101,10 +101,11 @@ def _make_shared_directory_refusal(directory: ForeignDirectory) -> Problem:
     """
     is_usable = directory.is_writable or bool(directory.data)
     fix = f"set {directory.key} to a directory of its own, such as {directory.path}/{directory.service}"
+    foreign_files = _format_names(directory.others)
     return Problem(
         _get_refusal_id(directory.service),
         (),
-        f"{directory.path} has files that the service {directory.service} did not write: {_format_names(directory.others)}",
+        f"{directory.path} has files that the service {directory.service} did not write: {foreign_files}",
         f"{fix}; to share it, accept this: those files are never touched"
         if is_usable
         else f"{fix}. It cannot be shared, because the service's user may not write there",

@@ -23,10 +23,11 @@ def find_refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str,
         peers = host_facts.zookeeper.peers if host_facts.zookeeper.ours else {}
         left = [staying[peer.address] for peer in peers.values() if peer.address in staying]
         if left and len(left) <= len(peers) // 2:
+            remaining_servers = list_some(left, "servers")
             yield Problem(
                 "zookeeper-members",
                 (),
-                f"{list_some(left, 'servers')} would be left without a quorum: the ensemble still has {len(peers)} servers",
+                f"{remaining_servers} would be left without a quorum: the ensemble still has {len(peers)} servers",
                 "remove the others from the ensemble first, one at a time: `mesosctl bootstrap` after each change",
             )
             return

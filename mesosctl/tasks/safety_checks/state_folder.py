@@ -33,8 +33,9 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     if not other_servers:
         return
 
+    server_list = list_some(sorted(other_servers), "servers")
     what = (
-        f"{cluster.name} is the name of a cluster with other servers ({list_some(sorted(other_servers), 'servers')}), whose "
+        f"{cluster.name} is the name of a cluster with other servers ({server_list}), whose "
         "passwords and keys these hosts would get"
     )
     if not folder.is_rebuilt(cluster, facts):

@@ -56,12 +56,14 @@ def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     for ensemble in [*find_previous_ensembles(cluster, facts), *find_configured_ensembles(cluster, facts)]:
         old, new = set(ensemble), set(members)
         if not majorities_meet(old, new):
+            next_step = _explain_next_step(old, new)
+            old_ids = _format_ids(old)
             yield Problem(
                 "zookeeper-members",
                 (),
-                f"the ensemble has the servers {_format_ids(old)}, the inventory {_format_ids(new)}: in one step a majority of "
+                f"the ensemble has the servers {old_ids}, the inventory {_format_ids(new)}: in one step a majority of "
                 "the new servers could elect a leader that has not seen the last commits",
-                f"{_explain_next_step(old, new)}, bootstrap, then take the next step. `mesosctl bootstrap` without --limit does "
+                f"{next_step}, bootstrap, then take the next step. `mesosctl bootstrap` without --limit does "
                 "that by itself if it reaches the hosts that leave: keep them in the inventory until then",
             )
             return
@@ -109,10 +111,11 @@ def _check_interrupted_change(cluster: Cluster, facts: Mapping[str, Facts]) -> I
 
     for old in find_previous_ensembles(cluster, facts):
         if old - new:
+            old_ids = _format_ids(old)
             yield Problem(
                 "zookeeper-unfinished",
                 (),
-                f"an earlier change of ZooKeeper was interrupted, and servers {_format_ids(old)} have not all read it: to "
+                f"an earlier change of ZooKeeper was interrupted, and servers {old_ids} have not all read it: to "
                 f"remove server {_format_ids(old - new)} now could lose the last commits",
                 f"run `mesosctl bootstrap` with the servers {_format_ids(old)} first, then remove one",
                 may_be_accepted=True,
@@ -166,10 +169,11 @@ def check_data_kept_by_reset(
     quorum = majority(len(servers))
     if len(empty) >= quorum:
         first_majority = ",".join([*kept, *empty][:quorum])
+        servers_with_data = list_some(kept, "servers")
         yield Problem(
             "zookeeper-data",
             tuple(empty),
-            f"only {list_some(kept, 'servers')} kept ZooKeeper's data, and these empty servers could elect a leader that "
+            f"only {servers_with_data} kept ZooKeeper's data, and these empty servers could elect a leader that "
             "erases them",
             f"install a bare majority first: `mesosctl bootstrap --limit {first_majority}`, then run this again",
             may_be_accepted=True,

@@ -48,10 +48,11 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
             continue
 
         has_majority = votes[frozenset(main)] >= majority(len(main))
+        own_ids, main_ids = _format_ids(own), _format_ids(main)
         yield Problem(
             "zookeeper-members",
             (name,),
-            f"its zoo.cfg has the servers {_format_ids(own)}, but other hosts have {_format_ids(main)}: it may have had a leader "
+            f"its zoo.cfg has the servers {own_ids}, but other hosts have {main_ids}: it may have had a leader "
             "of its own, and its data could replace the ensemble's",
             _explain_rejoining(cluster, name, host_facts)
             if has_majority

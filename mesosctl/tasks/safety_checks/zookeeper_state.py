@@ -51,10 +51,11 @@ def _check_ensemble_replaced(
     inventory_addresses |= {address for member in members for address in _find_own_peer_addresses(member)}
 
     if inventory_addresses.isdisjoint(current_servers) and not any(map(_has_data, members)):
+        server_list = list_some(current_servers, "servers")
         yield Problem(
             "zookeeper-replaced",
             (),
-            f"the state of Mesos and Marathon is in ZooKeeper on {list_some(current_servers, 'servers')}, and none of these "
+            f"the state of Mesos and Marathon is in ZooKeeper on {server_list}, and none of these "
             "servers is in the inventory: the new servers are empty, and every app would be forgotten",
             "keep the old servers in the inventory, add the new ones one at a time, then remove the old ones one at a "
             "time",

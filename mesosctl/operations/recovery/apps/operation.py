@@ -359,8 +359,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             filling.await_return()
 
         if unplaced := [item.id for item in plan.comebacks if item.obstacle is Obstacle.NO_AGENT]:
+            unplaced_list = list_some(unplaced, "in all")
             raise MesosctlError(
-                f"{list_some(unplaced, 'in all')}: not restored yet, because the constraints allow none of these agents",
+                f"{unplaced_list}: not restored yet, because the constraints allow none of these agents",
                 fix=f"change them, for example with `mesosctl app update {unplaced[0]} 'constraints=[]'`, and run this "
                 "again",
             )

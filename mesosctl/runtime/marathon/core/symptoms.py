@@ -2,7 +2,7 @@
 
 There are four kinds: crashes, health checks that have not passed, instances that cannot be placed, and URLs that the
 ingress does not serve. Each symptom has a reason, a duration and often a suggested fix, and becomes part of the app's
-diagnosis. This module only measures. `release_failure` in the shared Marathon model decides when a symptom means that a
+diagnosis. This module only measures. `find_release_failure` in the shared Marathon model decides when a symptom means that a
 deployment has failed.
 """
 
