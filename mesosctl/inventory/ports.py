@@ -17,7 +17,7 @@ from mesosctl.tasks.ports import ZOOKEEPER_SETTINGS, Port, is_port, list_listeni
 
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report invalid ports in `zookeeper.zoo_cfg`, and all port conflicts on the hosts.
+    """Report invalid ports in `zookeeper.settings`, and all port conflicts on the hosts.
 
     Two services with the same port are reported once, with the hosts on which they clash.
     """

@@ -9,7 +9,7 @@ so that ZooKeeper does not rewrite zoo.cfg. For the format and the defaults, see
 ZooKeeper Administrator's Guide 3.8.
 
 A setting of zoo.cfg that has its own key in the inventory is a line of `templates/etc/zookeeper/conf/zoo.cfg.j2`, and
-gets its value in `_render_zoo_cfg`. The others come from `DEFAULTS` or from `zookeeper.zoo_cfg`.
+gets its value in `_render_zoo_cfg`. The others come from `DEFAULTS` or from `zookeeper.settings`.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ DEFAULTS = {
     # listening yet by then. If the quorum needs that follower, the next election starts only after 20 seconds.
     "leaderConnectDelayDuringRetryMs": "500",
 }
-"""Settings of zoo.cfg that `zookeeper.zoo_cfg` can override. Any change restarts the servers of existing clusters."""
+"""Settings of zoo.cfg that `zookeeper.settings` can override. Any change restarts the servers of existing clusters."""
 
 
 class ProcessSettings(NamedTuple):
@@ -127,7 +127,7 @@ def _merge_further_settings(cluster: Cluster, server_place: Mapping[str, str]) -
     """Return the settings of zoo.cfg that have no key of their own in the inventory."""
     settings = {**DEFAULTS, **cluster.zookeeper.settings, **tls.build_settings(cluster)}
 
-    # The operator sets clientPortAddress in `zookeeper.zoo_cfg`. Like the port, it may change only when the server
+    # The operator sets clientPortAddress in `zookeeper.settings`. Like the port, it may change only when the server
     # moves, so it is taken from the place.
     if "clientPortAddress" in server_place:
         settings["clientPortAddress"] = server_place["clientPortAddress"]

@@ -91,7 +91,7 @@ def is_declared(cluster: Cluster) -> bool:
 
 
 def find_operator_settings(cluster: Cluster) -> list[str]:
-    """Return the TLS settings in `zookeeper.zoo_cfg` that conflict with mesosctl's.
+    """Return the TLS settings in `zookeeper.settings` that conflict with mesosctl's.
 
     If there are any, the operator manages TLS, and mesosctl does not set it up.
     """

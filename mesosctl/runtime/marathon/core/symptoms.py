@@ -2,8 +2,8 @@
 
 There are four kinds: crashes, health checks that have not passed, instances that cannot be placed, and URLs that the
 ingress does not serve. Each symptom has a reason, a duration and often a suggested fix, and becomes part of the app's
-diagnosis. This module only measures. `find_release_failure` in the shared Marathon model decides when a symptom means that a
-deployment has failed.
+diagnosis. This module only measures. `find_release_failure` in the shared Marathon model decides when a symptom means
+that a deployment has failed.
 """
 
 from __future__ import annotations
