@@ -1,11 +1,12 @@
-"""Declares the command-line flags of Marathon, and parses them with Marathon's own syntax.
+"""Declares the command-line flags of this project's Marathon server, and parses them with Marathon's own syntax.
 
-Names and defaults are those of Marathon 1.5 (its command-line-flags.md). Durations are in milliseconds, except for
-`failover_timeout`, which is in seconds.
+Names and defaults are those of the original Marathon 1.5 (its command-line-flags.md). Durations are in milliseconds,
+except for `failover_timeout`, which is in seconds.
 
-A flag is written `--name value` or `--name=value`. A switch is turned on with `--name`, and off with `--disable_name`.
-The environment variable `MARATHON_NAME` sets the flag `--name`, and turns a switch on if it is empty. It is an error to
-give an unknown flag, to give one twice, or to give it both on the command line and in the environment.
+A flag is written `--name value` or `--name=value`. A switch (a boolean flag) is turned on with `--name`, and off with
+`--disable_name`. The environment variable `MARATHON_NAME` sets the flag `--name`. For a switch, an empty variable means
+"on". It is an error to give an unknown flag, to give a flag twice, or to give it both on the command line and in the
+environment.
 """
 
 from __future__ import annotations
@@ -31,7 +32,10 @@ from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 
 ENVIRONMENT_PREFIX = "MARATHON_"
 _FOREIGN_PREFIX = "MARATHON_APP_"
-"""Variables with this prefix are ignored. If another Marathon runs this one as an app, it sets them."""
+"""Variables with this prefix are ignored.
+
+Marathon sets them for every app that it starts, and this process may itself be an app of another Marathon.
+"""
 _DISABLE = "disable_"
 
 
@@ -111,8 +115,8 @@ def _parse_arguments(declared: Mapping[str, Declaration], arguments: Sequence[st
 def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, where: str) -> tuple[str, str | None]:
     """Return the declared name of a flag, and the value that its spelling implies.
 
-    That value is "false" for `disable_NAME`, and None otherwise. Raises FlagError for an unknown flag, and mentions
-    `where` in the message.
+    That value is "false" for `disable_NAME`, and None otherwise. Raises FlagError for an unknown flag. The message
+    quotes `origin`, which is the variable or argument that the name came from.
     """
     if written_name in declared:
         return declared[written_name].name, None
@@ -122,6 +126,9 @@ def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, where:
     raise FlagError(f"Unknown flag '{written_name}' ({where})")
 
 
+# The flags of the original Marathon that are accepted but have no effect here. `harmless` declares flags that no user
+# will miss, and `unsupported` flags that ask for something that this server does not do. Both take the reason first,
+# then the names of flags without a default, and then the other flags as `name="default"`.
 _ACCEPTED = {
     **harmless(
         "it tunes threads, queues, caches or internal time limits of Marathon on the JVM",
@@ -222,7 +229,6 @@ _ACCEPTED = {
     **unsupported("the bridge network is always called mesos-bridge", mesos_bridge_name="mesos-bridge"),
     **unsupported("all groups use --mesos_role; run one Marathon for each role", new_group_enforce_role="off"),
 }
-"""The flags of the original Marathon that are accepted but have no effect here, with the reasons."""
 _FEATURES = {
     **harmless("labels of ports are always passed on to Mesos", "vips"),
     **harmless("--secret_keys turns secrets on", "secrets"),
@@ -232,7 +238,11 @@ _FEATURES = {
 
 
 class MarathonFlags(Flags):
-    """The settings of Marathon."""
+    """The settings of Marathon, with an attribute for each flag that has an effect.
+
+    `flag` takes the flag's type, its default as it is written on a command line, and its help text. An `optional` flag
+    is None unless it is given.
+    """
 
     STYLE = MarathonStyle()
     ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = _ACCEPTED
@@ -245,6 +255,7 @@ class MarathonFlags(Flags):
             "metrics_histogram_reservoir_reset_periodically",
         )
     )
+    """The ignored flags that are switches, and so are written without a value."""
 
     accepted_resource_roles_default_behavior: str | None = optional(
         choice("any", "unreserved", "reserved"), "Which resources apps use if they specify no roles. By default any."

@@ -1,7 +1,7 @@
-"""Declares the command-line flags of mesos-master, with their types, defaults and help texts.
+"""Declares the command-line flags of this project's mesos-master, with their types, defaults and help texts.
 
-Names and defaults follow Apache Mesos (docs/configuration/master.md). `base` explains the declarations, and `mesos` has
-the flags that master and agent share.
+Names and defaults follow Apache Mesos (docs/configuration/master.md). The flags that master and agent share are
+inherited from `MesosFlags`.
 """
 
 from __future__ import annotations
@@ -30,6 +30,9 @@ from mesosctl.runtime.protocol.basics import DomainInfo
 from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.master_limits import MASTER_LIMITS
 
+# The flags of Apache's master that are accepted but have no effect here. `harmless` declares flags that no user will
+# miss, and `unsupported` flags that ask for something that this master does not do. Both take the reason first, then
+# the names of flags without a default, and then the other flags as `name="default"`.
 _ACCEPTED = {
     **ACCEPTED_BY_BOTH,
     **unsupported(
@@ -51,11 +54,14 @@ _ACCEPTED = {
     **harmless("Apache Mesos no longer uses it either", registry_strict="false"),
     **harmless("the web pages are built in", webui_dir="/usr/local/share/mesos/webui"),
 }
-"""The flags of Apache's master that are accepted but have no effect here, with the reasons."""
 
 
 class MasterFlags(MesosFlags):
-    """The settings of a master. Durations are in seconds."""
+    """The settings of a master, with an attribute for each flag that has an effect. Durations are in seconds.
+
+    `flag` takes the flag's type, its default as it is written on a command line, and its help text. An `optional` flag
+    is None unless it is given.
+    """
 
     ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = _ACCEPTED
     OLDER: ClassVar[Mapping[str, str]] = {
@@ -70,6 +76,7 @@ class MasterFlags(MesosFlags):
         "slave_reregister_timeout": "agent_reregister_timeout",
         "user_sorter": "role_sorter",
     }
+    """Maps the former names of flags, which still work, to their current names."""
 
     acls: Acls | None = optional(ACLS, "Access control lists, as JSON.")
     advertise_ip: str | None = optional(TEXT, "Address at which frameworks and agents reach this master.")

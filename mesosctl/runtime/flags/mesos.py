@@ -26,7 +26,11 @@ ACCEPTED_BY_BOTH = {
     **harmless("it configures the logging library of Apache Mesos", initialize_driver_logging="true", logbufsecs="0"),
     **harmless("it serves the developers of Apache Mesos", memory_profiling="false"),
 }
-"""The flags of both Apache's master and its agent that are accepted but have no effect here, with the reasons."""
+"""The flags of both Apache's master and its agent that are accepted but have no effect in this implementation.
+
+`harmless` declares flags that no user will miss, and `unsupported` flags that ask for something that will not happen.
+Both take the reason first, then the names of flags without a default, and then the other flags as `name="default"`.
+"""
 
 
 class MesosStyle:

@@ -23,5 +23,7 @@ class Backoff:
         return seconds
 
     def reset(self, first_seconds: float | None = None) -> None:
-        """Go back to the initial limit, or to `first_seconds` for this round only."""
+        """Set the limit back to its initial value, or to `first_seconds`. Later resets do not remember that
+        argument.
+        """
         self._limit = self._first_seconds if first_seconds is None else first_seconds

@@ -29,6 +29,7 @@ log = logging.getLogger(__name__)
 
 PATH = "/api/v1/scheduler"
 STREAM_ID = "Mesos-Stream-Id"
+"""The name of the HTTP header that carries the stream's id."""
 CONNECT_SECONDS = 10.0
 CALL_SECONDS = 60.0
 MAX_REDIRECTS = 3
@@ -48,7 +49,9 @@ class MasterConnection:
     """
 
     def __init__(self, credential: Credential | None, tls: Client | None, media_type: MediaType) -> None:
+        """Create the HTTP session. `tls` holds the client's TLS settings, or is None if TLS is not configured."""
         self._tls = TlsChoice(tls)
+        """Chooses between HTTPS and plain HTTP for each master."""
         self._has_unprotected_secret = credential is not None and tls is None
         self._has_warned = False
 
@@ -80,9 +83,9 @@ class MasterConnection:
     async def subscribe(self, master: str, call: Call, *, is_elected: bool) -> AsyncGenerator[Event, None]:
         """Subscribe at `master` (host:port), and yield its events until the stream ends.
 
-        A redirect to another master is followed, unless `is_elected` is set, which means that ZooKeeper names this
-        master as the leader. If such a master redirects, it has not noticed its election yet and points to the former
-        leader, which may hang. This method raises LostError in that case.
+        `is_elected` means that ZooKeeper lists this master as the leader. A redirect to another master is followed only
+        if `is_elected` is not set. An elected master that redirects has not noticed its election yet, and points to the
+        former leader, which may hang. This method raises LostError in that case.
         """
         url = URL(f"http://{master}{PATH}")
         body = encode(call, self._media_type)
@@ -157,13 +160,16 @@ class MasterConnection:
     async def _post(
         self, url: URL, tls: Client | None, body: bytes, headers: Mapping[str, str] | None = None
     ) -> aiohttp.ClientResponse:
+        # For aiohttp, `ssl=True` means its default settings.
         context = tls.context if tls else True
         try:
             return await self._session.post(url, data=body, headers=headers, allow_redirects=False, ssl=context)
+        # No connection was made, so the error is passed on without a new choice between HTTPS and HTTP.
         except aiohttp.ClientConnectorError:
             raise
         except aiohttp.ClientError:
-            # The master may not have understood the connection, so find out again whether it speaks TLS.
+            # The request may have failed because HTTP was sent to an HTTPS port, or the reverse. So probe the master
+            # before the next connection.
             self._tls.record_failure()
             raise
 

@@ -44,6 +44,7 @@ class Shutdown(msgspec.Struct, frozen=True):
 
 
 Received = Event.Subscribed | Event.Launch | Event.LaunchGroup | Event.Kill | Event.Message | Shutdown
+"""The events that an `Executor` yields."""
 
 
 class Executor:
@@ -56,8 +57,9 @@ class Executor:
         """
         self._link = AgentLink(environment)
         self._reports = Reports(self._link.identity, LoopClock(), self._link.send)
+        """Sends the status updates, and keeps each until the agent has acknowledged it."""
         self._tasks: dict[str, TaskInfo] = {}
-        """The tasks of which no status has been acknowledged yet, by id."""
+        """The tasks of which no status has been acknowledged yet, by id. Every SUBSCRIBE call lists them."""
         self._events: deque[Received] = deque()
         self._arrived = asyncio.Event()
         """Set when an event or an acknowledgement has arrived."""
@@ -129,7 +131,7 @@ class Executor:
         """Do nothing when the connection is lost: tasks keep running, and statuses are kept until it is back."""
 
     def abandoned(self) -> None:
-        """Queue the final `Shutdown` event, because the agent has asked for that or is gone for good."""
+        """Queue the final `Shutdown` event, because the agent has asked for a shutdown or is gone for good."""
         if not self._over:
             self._queue_event(Shutdown(self._link.shutdown_grace_seconds))
             self._over = True

@@ -14,6 +14,7 @@ from mesosctl.runtime.protocol.basics import AgentID, TaskID
 from mesosctl.runtime.protocol.scheduler import Call
 
 FIRST_SECONDS = 5.0
+"""The first interval between two RECONCILE calls. It doubles after each call, up to `MAX_SECONDS`."""
 MAX_SECONDS = 300.0
 
 Asked = Call.Reconcile.Task
@@ -42,7 +43,7 @@ class Reconciliation:
         self._restart()
 
     def answered(self, task_id: TaskID) -> None:
-        """Stop asking about a task, because a status of it has arrived."""
+        """Stop asking about a task, because a status update for that task has arrived."""
         self._tasks.pop(task_id, None)
 
     def connected(self) -> None:

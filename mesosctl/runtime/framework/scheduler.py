@@ -47,7 +47,10 @@ log = logging.getLogger(__name__)
 FIRST_RETRY_SECONDS = 0.5
 MAX_RETRY_SECONDS = 15.0
 NEW_LEADER_RETRY_SECONDS = 0.05
-"""The first retry limit for a new leader, which is contacted at once and may need a moment to notice its election."""
+"""The longest wait before the first retry with a newly elected leader.
+
+The wait is short, because the first attempt often fails only since the master has not noticed its election yet.
+"""
 
 _Type = Call.Type
 _TRANSIENT_ERRORS = (aiohttp.ClientError, OSError, TimeoutError, ValueError)
@@ -108,7 +111,7 @@ class Scheduler:
         self._work: set[asyncio.Task[None]] = set()
         """All background tasks, which are cancelled on exit."""
         self._events: deque[tuple[int, Received]] = deque()
-        """The events that have not been yielded yet, each with the value of `_subscriptions` at its arrival."""
+        """The events that have not been yielded yet, each with the value of `_generation` at its arrival."""
         self._subscriptions = 0
         """A counter that changes whenever a subscription begins or ends, so that outdated offers can be recognized."""
         self._arrived = asyncio.Event()
@@ -199,6 +202,8 @@ class Scheduler:
                 self.reconnect(f"A call failed: {_describe_error(error)}")
             was_accepted = False
 
+        # The session remembers suppressed roles and the framework's info for later subscriptions, even if the call was
+        # lost.
         self._session.called(call)
         return was_accepted
 
@@ -379,7 +384,8 @@ class Scheduler:
 
         reason = self._reason or (_describe_error(error) if error else "The master closed the connection")
         if self._leaving:
-            # A master closes the stream before it answers a TEARDOWN, so that call must be left to finish.
+            # A master closes the stream before it answers a TEARDOWN call. Return here, because `give_up` below would
+            # make that unanswered call fail.
             return
 
         self._connection.give_up()

@@ -151,13 +151,14 @@ class Session:
         self._reconciliation.add(tasks)
 
     def _list_roles(self) -> tuple[str, ...]:
+        """Return the framework's roles: its `roles`, or else the older single `role`, or else the default role "*"."""
         return self.info.roles or (self.info.role or "*",)
 
     def _send_reconcile_call(self, tasks: tuple[Asked, ...]) -> None:
         self._outside.send(Call(type=Call.Type.RECONCILE, framework_id=self.info.id, reconcile=Call.Reconcile(tasks)))
 
     def _restart_watchdog(self) -> None:
-        """Start the timer anew that reconnects if the master misses too many heartbeats."""
+        """Restart the timer that forces a reconnection if the master misses too many heartbeats."""
         if self._watchdog:
             self._watchdog.cancel()
         seconds = self._heartbeat_seconds * MISSED_HEARTBEATS
