@@ -78,8 +78,10 @@ def _parse_environment(
 
         name, value = _look_up_flag(by_lowercase_name, variable.removeprefix(ENVIRONMENT_PREFIX).lower(), variable)
         declaration = declared[name]
-        if value is None:
-            value = text or ("true" if declaration.kind.is_switch else None)
+        if value is None and text:
+            value = text
+        elif value is None and declaration.kind.is_switch:
+            value = "true"
         if value is None:
             raise FlagError(f"{variable} has no value")
 
@@ -112,7 +114,7 @@ def _parse_arguments(declared: Mapping[str, Declaration], arguments: Sequence[st
         yield name, value
 
 
-def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, where: str) -> tuple[str, str | None]:
+def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, origin: str) -> tuple[str, str | None]:
     """Return the declared name of a flag, and the value that its spelling implies.
 
     That value is "false" for `disable_NAME`, and None otherwise. Raises FlagError for an unknown flag. The message
@@ -123,7 +125,7 @@ def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, where:
     name = written_name.removeprefix(_DISABLE)
     if name != written_name and name in declared and declared[name].kind.is_switch:
         return declared[name].name, "false"
-    raise FlagError(f"Unknown flag '{written_name}' ({where})")
+    raise FlagError(f"Unknown flag '{written_name}' ({origin})")
 
 
 # The flags of the original Marathon that are accepted but have no effect here. `harmless` declares flags that no user

@@ -102,11 +102,12 @@ def _split_arguments(declared: Mapping[str, Declaration], arguments: Sequence[st
 
         name, equals, text = argument.removeprefix("--").partition("=")
         name = name.lower()
+        # After the last argument, "--" stands for the missing next one, because it is never taken as a value.
         next_argument = arguments[index + 1] if index + 1 < len(arguments) else "--"
         if equals:
             yield name, text
         elif name in declared and not declared[name].kind.is_switch and not next_argument.startswith("--"):
-            next(indexes)
+            next(indexes)  # Skip the argument that is used as the value.
             yield name, next_argument
         else:
             yield name, None
@@ -128,7 +129,8 @@ def _resolve_value_text(declaration: Declaration, text: str | None, negated: boo
     Raises FlagError if a flag that is not boolean is written like a switch, or if `--no-name` has a value.
     """
     name = declaration.name
-    if negated and not declaration.kind.is_switch and declaration.default not in ("true", "false"):
+    is_boolean = declaration.kind.is_switch or declaration.default in ("true", "false")
+    if negated and not is_boolean:
         raise FlagError(f"Failed to load non-boolean flag '{name}' via 'no-{name}'")
     if negated and text:
         raise FlagError(f"Failed to load boolean flag '{name}' via 'no-{name}' with value '{text}'")
@@ -137,7 +139,7 @@ def _resolve_value_text(declaration: Declaration, text: str | None, negated: boo
         return "false"
     if text is not None:
         return text
-    if not declaration.kind.is_switch and declaration.default not in ("true", "false"):
+    if not is_boolean:
         raise FlagError(f"Failed to load non-boolean flag '{name}': Missing value")
     return "true"
 

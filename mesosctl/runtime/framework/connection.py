@@ -72,7 +72,10 @@ class MasterConnection:
     @property
     def endpoint(self) -> tuple[URL, Client | None] | None:
         """The URL of the subscribed master and the TLS settings for it, or None without a subscription."""
-        return None if self._stream is None else (self._stream[0].origin(), self._stream[1])
+        if self._stream is None:
+            return None
+        url, tls, _ = self._stream
+        return url.origin(), tls
 
     async def __aenter__(self) -> Self:
         return self
@@ -95,7 +98,8 @@ class MasterConnection:
             url = url.with_scheme("https" if tls else "http")
             async with await self._post(url, tls, body) as response:
                 if response.status == 307 and not is_elected:
-                    url = url.join(URL(response.headers[hdrs.LOCATION])) if hdrs.LOCATION in response.headers else url
+                    if hdrs.LOCATION in response.headers:
+                        url = url.join(URL(response.headers[hdrs.LOCATION]))
                     continue
                 await _raise_unless_accepted(response)
 

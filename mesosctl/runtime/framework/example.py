@@ -116,7 +116,10 @@ class Commands:
         job.state = status.state
         _print_line(f"{job.command!r} (attempt {job.attempt}): {status.state.value} {status.message or ''}".rstrip())
         if status.state in ENDED_BADLY and job.attempt < ATTEMPTS:
-            job.attempt, job.agent_id, job.state = job.attempt + 1, None, None
+            job.attempt += 1
+            job.agent_id = None
+            job.state = None
+            # Ask the master for offers again, including the resources that were declined.
             await self._scheduler.revive()
 
 
@@ -168,10 +171,10 @@ def main() -> None:
     try:
         credential, tls = _read_credential(arguments.principal), _load_tls_context(arguments.ca)
         work = run(arguments.master, arguments.command, user=arguments.user, credential=credential, tls=tls)
-        finished = asyncio.run(work)
+        all_succeeded = asyncio.run(work)
     except (FrameworkError, ValueError, OSError) as error:
         sys.exit(f"example: {error}")
-    sys.exit(0 if finished else 1)
+    sys.exit(0 if all_succeeded else 1)
 
 
 def _read_credential(principal: str | None) -> Credential | None:

@@ -71,8 +71,8 @@ class Executor:
         self._serving = asyncio.create_task(self._link.serve(self))
         return self
 
-    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is None:
+    async def __aexit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+        if error_type is None:
             await self._wait_for_acknowledgements()
         self._link.stop()
         if self._serving:

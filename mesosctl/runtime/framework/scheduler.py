@@ -66,14 +66,15 @@ class Scheduler:
 
     Arguments:
     - `master` is host:port, zk://… or file://….
-    - `info` describes the framework. Set `info.id` to continue as an existing one.
+    - `info` describes the framework. Set `info.id` to continue as an existing framework.
     - `credential` is sent by HTTP basic authentication. Its principal is used if `info` has none.
-    - `tls` makes the connection use HTTPS. A `Client` of `mesosctl.runtime.tls` has more settings than an SSL context.
-      Without `tls`, a credential is still sent by HTTPS if the master offers that, but the master is not verified, and
-      a warning is logged.
+    - `tls` makes the connection use HTTPS. It is an SSL context, or a `mesosctl.runtime.tls.Client`, which wraps a
+      context and has more settings. Without `tls`, a credential is still sent by HTTPS if the master offers that, but
+      the master is not verified, and a warning is logged.
     - With `acknowledge`, each status update is acknowledged when the next event is requested.
-    - `guard` is awaited before every subscription and call. A scheduler that is elected among several replicas should
-      block there unless it is sure that it leads, because its subscription would displace that of its successor.
+    - `guard` is awaited before every subscription and call. It is for schedulers that run as several replicas and elect
+      a leader. It should block until this replica is sure that it leads. Otherwise a former leader could subscribe,
+      and the master would disconnect the new leader.
     """
 
     def __init__(
@@ -148,8 +149,8 @@ class Scheduler:
         self._spawn(self._run_forwarding_errors(self._stay_subscribed()))
         return self
 
-    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is None:
+    async def __aexit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+        if error_type is None:
             await self._acknowledge_last()
         for task in self._work:
             task.cancel()
@@ -168,8 +169,8 @@ class Scheduler:
         await self._acknowledge_last()
         while True:
             while self._events:
-                subscription, event = self._events.popleft()
-                if subscription != self._subscriptions and isinstance(event, Event.Offers | Event.InverseOffers):
+                generation, event = self._events.popleft()
+                if generation != self._subscriptions and isinstance(event, Event.Offers | Event.InverseOffers):
                     # Offers are valid only within the subscription that received them.
                     continue
                 if isinstance(event, Event.Update) and self._acknowledges and event.status.uuid:
@@ -347,14 +348,17 @@ class Scheduler:
     def _choose_address(self, leader: MasterInfo) -> str:
         """Return a master's host:port, with its host name if a certificate must match that, and else its IP address."""
         port = leader.address.port if leader.address else leader.port
-        by_name = self._tls and not self._tls.by_address
-        return format_host_and_port(leader.hostname, port) if by_name and leader.hostname else format_endpoint(leader)
+        verifies_hostname = self._tls and not self._tls.by_address
+        if verifies_hostname and leader.hostname:
+            return format_host_and_port(leader.hostname, port)
+        return format_endpoint(leader)
 
     async def _subscribe(self, leader: MasterInfo) -> None:
         """Subscribe to `leader`, and queue its events until the stream ends. Raises AbortedError for an ERROR event."""
         if self._guard:
             await self._guard()
-        master, call = self._choose_address(leader), self._session.connecting()
+        master = self._choose_address(leader)
+        call = self._session.connecting()  # the SUBSCRIBE call
         async with aclosing(self._connection.subscribe(master, call, is_elected=_is_elected(leader))) as events:
             async for event in events:
                 payload = self._session.received(event)

@@ -136,9 +136,12 @@ class Session:
         """
         match call.type:
             case Call.Type.SUPPRESS:
-                self._suppressed.update((call.suppress and call.suppress.roles) or self._list_roles())
+                roles = call.suppress.roles if call.suppress else ()
+                # A call without roles applies to all roles of the framework.
+                self._suppressed.update(roles or self._list_roles())
             case Call.Type.REVIVE:
-                self._suppressed.difference_update((call.revive and call.revive.roles) or self._list_roles())
+                roles = call.revive.roles if call.revive else ()
+                self._suppressed.difference_update(roles or self._list_roles())
             case Call.Type.UPDATE_FRAMEWORK if call.update_framework:
                 self.info = call.update_framework.framework_info
                 self._suppressed = set(call.update_framework.suppressed_roles)
