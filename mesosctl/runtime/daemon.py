@@ -40,6 +40,7 @@ class Failure(msgspec.Struct, frozen=True):
     """The message and exit status for exceptions that end a program."""
 
     kinds: tuple[type[Exception], ...]
+    """The classes of the exceptions that this failure applies to."""
     text: str = "{}"
     """The message. `{}` stands for the exception, as in `str.format`."""
     status: int = 1
@@ -56,6 +57,7 @@ class Daemon(msgspec.Struct, Generic[F], frozen=True):
     """The expected failures, of which the first match is used. Any other exception is a bug, and ends in a traceback.
     """
     bad_flags_status: int = 1
+    """The exit status if the flags cannot be parsed."""
 
 
 def main(daemon: Daemon[F]) -> None:
@@ -136,7 +138,8 @@ class ServerLog(RotatingFileHandler):
     def _open(self) -> TextIOWrapper:
         """Open the log, and remove all permissions that other users have on it.
 
-        The log holds the audit lines of all logins, so tasks and other accounts must not read it.
+        The log holds audit lines, which record what each user of the API did. So tasks and other accounts must not read
+        it.
         """
         stream, path = super()._open(), Path(self.baseFilename)
         if path.is_file():  # not a link to /dev/stdout
@@ -163,7 +166,8 @@ class PrintableFormatter(logging.Formatter):
 
     def format(self, record: logging.LogRecord) -> str:
         text = super().format(record)
-        # A line of the access log is JSON, which must stay intact. It contains none of the server's own URLs.
+        # A line of the HTTP access log is JSON, which hiding could break. Nor does such a line contain the URLs that
+        # the server itself was configured with.
         if record.name != "access":
             text = without_url_credentials(text)
 
@@ -183,7 +187,7 @@ def _name_process(program: str) -> None:
 
 
 def _fail(text: str, status: int) -> NoReturn:
-    """Print why the program cannot run, and exit at once, because threads may still be waiting for something."""
+    """Print why the program cannot run, and exit at once. A normal exit would wait for threads that may be blocked."""
     logging.shutdown()
     sys.stderr.write(text.rstrip("\n") + "\n")
     sys.stderr.flush()

@@ -1,8 +1,8 @@
-"""Decides which values of an app definition or a task are hidden from `read` and `deploy` logins.
+"""Decides which values of an app definition or a task are hidden from API users of the kinds `read` and `deploy`.
 
-Master, agent and Marathon share this rule. The first two apply it to Mesos messages (`http/redaction.py`), and Marathon
-applies it to JSON (`marathon/api/redaction.py`). Those modules only determine the `ValueKind` of each value in their
-format.
+Master, agent and Marathon share this rule. Master and agent apply it to Mesos messages (`http/redaction.py`), and
+Marathon applies it to JSON (`marathon/api/redaction.py`). Those modules only determine the `ValueKind` of each value in
+their format.
 """
 
 from __future__ import annotations

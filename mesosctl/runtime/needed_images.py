@@ -18,10 +18,15 @@ LABEL = Label("mesosctl.needed-images", "1")
 
 
 class ImageList(msgspec.Struct, frozen=True):
-    """The images that the agent asks about or, in an answer, those that are needed. They are spelled as in tasks."""
+    """The images that the agent asks about or, in an answer, those that are needed.
+
+    Each image has the name by which tasks refer to it.
+    """
 
     question: str = field(name="question")
-    """Identifies the question, so that a late answer is not mistaken for that of the next one."""
+    """The id of the question. The answer repeats it, so that a late answer is not mistaken for the answer to the next
+    question.
+    """
     images: frozenset[str] = field(name="images")
 
 

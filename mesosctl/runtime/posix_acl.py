@@ -14,19 +14,24 @@ from contextlib import suppress
 from pathlib import Path
 
 _ACCESS, _DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
+"""The names of the extended attributes that hold the two ACLs."""
 _VERSION = struct.pack("<I", 2)
 _ENTRY = struct.Struct("<HHI")
 _OWNER, _USER, _GROUP, _MASK, _OTHERS = 0x01, 0x02, 0x04, 0x10, 0x20
+"""The tags, which say whom an entry is about. `_USER` is a user with a given id, and `_GROUP` the directory's group.
+`_MASK` is the upper limit for the permissions of those two.
+"""
 _NO_ID = 2**32 - 1
 """The id in entries that are not about a named user or group."""
 _ALL, _READ = 0o7, 0o5
+"""The permissions `rwx` and `r-x`."""
 
 Entries = dict[tuple[int, int], int]
 """Permissions by tag and id."""
 
 
 def grant_full_access(directory: Path, uid: int) -> None:
-    """Let the user `uid` and the directory's owner read and change it, and everything that is created in it later.
+    """Let the user `uid` and the owner read and change a directory, and everything that is created in it later.
 
     Raises OSError, for example if the file system does not support ACLs.
     """

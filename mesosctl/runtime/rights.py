@@ -1,8 +1,8 @@
 """The HTTP routes and operator API calls that each kind of login may use on masters and agents.
 
 Every login (a user name with a password) has a kind, such as `admin`, `deploy` or `read`. An `admin` may use
-everything, and the other kinds only what `RIGHTS` lists for them. A route that only reads is written as its path, and
-any other as `METHOD path`.
+everything, and the other kinds only what `RIGHTS` lists for them. A request that only reads is written as its path, and
+any other as `METHOD path`. All calls of the operator API share the route `POST /api/v1`, so their types are listed too.
 
 Two other modules restrict a login further. `authorization.Permit` limits what the permitted routes and calls show, and
 `agent/authorized_view.py` limits the containers that a `deploy` login may enter.
@@ -36,6 +36,7 @@ VIEWS = _METRICS | _split_names(
 )
 """Routes that only read, whatever the method."""
 _READ_ROUTES = VIEWS | {"/quota", "/weights", "/maintenance/schedule", "POST /api/v1", "POST /page/agents/{id}/api/v1"}
+"""All routes that a login needs in order to read, including those that can also make changes."""
 READING_CALLS = _split_names(
     "GET_HEALTH GET_VERSION GET_METRICS GET_FLAGS GET_LOGGING_LEVEL GET_STATE GET_MASTER GET_AGENT GET_AGENTS "
     "GET_FRAMEWORKS GET_EXECUTORS GET_TASKS GET_CONTAINERS GET_OPERATIONS GET_RESOURCE_PROVIDERS GET_ROLES GET_WEIGHTS "
@@ -48,7 +49,9 @@ _SESSION_CALLS = _split_names(
 )
 """Calls that run a command in a task's container, and control that command."""
 SCHEDULER_ROUTE = "POST /api/v1/scheduler"
-"""The route of the scheduler API. The right to use it also covers the messages of schedulers that use libmesos' driver.
+"""The route of the scheduler API.
+
+A login that may use it may also connect as a scheduler with libmesos' driver, which sends its messages to other routes.
 """
 
 RIGHTS: Mapping[LoginKind, Rights] = {

@@ -17,8 +17,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path, PurePosixPath
 
 _SANDBOX = re.compile(r".*?/executors/[^/]+/runs/[^/]+")
-"""Matches the path of an executor's sandbox. Only the agent can replace that directory, so the path can be trusted. The
-sandboxes of nested containers lie inside it, and cannot.
+"""Matches the path of an executor's sandbox.
+
+Only the agent can replace that directory, so the path can be trusted. The sandboxes of nested containers lie inside the
+executor's. A task can replace those, so their paths cannot be trusted.
 """
 
 
@@ -47,7 +49,7 @@ def open_in_sandbox(sandbox: str, path: str, flags: int, mode: int = 0o666) -> i
         os.close(directory)
 
     status = os.fstat(file)
-    # A task could have made a hard link to a file of the host that belongs to root.
+    # Refuse a hard link to a file of root in another user's directory. The task may have linked a file of the host.
     is_foreign_link = status.st_nlink > 1 and status.st_uid == 0 and owner != 0
     if not stat.S_ISREG(status.st_mode) or is_foreign_link:
         os.close(file)

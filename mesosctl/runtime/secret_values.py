@@ -64,7 +64,7 @@ def redact_secrets(message: M) -> M:
         case CommandInfo.URI():
             shown = replace(shown, value=without_login(shown.value))
         case _:
-            # Any other message is copied with those fields redacted that can contain something confidential.
+            # In any other message, redact each field that can contain something confidential.
             kind: type = type(shown)
             values = ((name, getattr(shown, name)) for name in _find_confidential_fields(kind))
             if changes := {name: _redact_field(value) for name, value in values if value}:

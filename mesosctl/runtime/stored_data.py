@@ -40,12 +40,13 @@ class UnknownFormatError(Exception):
 
 
 def read_counter(content: bytes, place: str) -> int:
-    """Return the number that is stored in a file or a ZooKeeper node, or 0 if `content` is empty.
+    """Return the counter that is stored in a file or a ZooKeeper node, or 0 if `content` is empty.
 
-    In a counter, a format marker comes after the number. Old releases that know no markers then fail to parse the
-    number, and so they too stop before they change anything.
+    A later release that uses a new format appends its marker to the number. Old releases that know no markers then fail
+    to parse the number, and so they too stop before they change anything.
 
-    Raises UnknownFormatError, which names `place`, if there is a marker, and ValueError if the content is not a number.
+    Raises UnknownFormatError if there is a marker, and ValueError if the content is not a number. `place` is the path
+    of the file or node, for the error message.
     """
     number, _, marker = content.strip().partition(b" ")
     if marker:

@@ -56,6 +56,7 @@ class FieldRule(msgspec.Struct, frozen=True):
     support: Support
     note: str = ""
     refuses: Refuses | None = None
+    """Decides whether a field that is set must be refused. None if the field is always accepted."""
 
 
 def _mark_implemented(*names: str, **notes: str) -> dict[str, FieldRule]:
@@ -104,13 +105,19 @@ def _is_unsupported_source(source: Volume.Source, place: Place) -> bool:
 _Network = ContainerInfo.DockerInfo.Network
 _Source = Volume.Source
 _Disk = Resource.DiskInfo
+
+# The notes and rules that several fields share. "The state" is what the endpoint `/state` returns.
 _SHOWN = "shown in the state, for service discovery and other clients"
 _OFFERED = "must match the offer"
 _CHECK_COMMAND = "runs as the task does; as in Apache Mesos, its own `user` and `uris` are not needed"
+"""The command of a check runs as the task's user and in its sandbox, so the command's `user` and `uris` are ignored."""
 _CNI_ONLY = _mark_harmless("only CNI plugins read it")
 _CAPABILITIES = _refuse_always("capabilities are not set; use type DOCKER with the parameters `cap-add` and `cap-drop`")
 _ONLY_DOCKER_IMAGES = "only Docker images are run"
 
+# The rule for each field, by message type and field name. Each text is a note, which the reference page prints beside
+# the name of its field. So "it" in a note means that field, and a value such as "false" is a value of that field. "Type
+# DOCKER" and "type MESOS" are values of `ContainerInfo.type`, and a "parameter" is an option of `docker run`.
 FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
     TaskInfo: _mark_implemented(
         *("name", "task_id", "agent_id", "resources", "command", "container", "health_check", "check", "kill_policy"),
@@ -196,6 +203,7 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
     },
     NetworkInfo.PortMapping: _mark_implemented("host_port", "container_port", "protocol"),
     LinuxInfo: {
+        # With `share_cgroups: false`, a container in a pod has its own limits, instead of sharing those of the pod.
         **_mark_implemented("seccomp", share_cgroups="false gives a container of a pod limits of its own"),
         "capability_info": _CAPABILITIES,
         "bounding_capabilities": _CAPABILITIES,
@@ -224,6 +232,8 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
     Volume: {
         **_mark_implemented(
             *("container_path", "host_path", "source"),
+            # Volumes in pods, and persistent volumes of tasks on the host, are only symbolic links. A link cannot be
+            # made read-only (RO).
             mode="RO is not enforced for symbolic links: the volumes of pods, and persistent volumes on the host",
         ),
         "image": _refuse_always("an image cannot be mounted as a volume"),
@@ -354,7 +364,7 @@ def _list_fields_to_check(message: type[WireMessage]) -> tuple[tuple[str, FieldR
     """Return the fields of a message type that can be refused, or that contain fields which can.
 
     Each entry has the field's name, its rule, and whether its nested fields must be checked. A task's executor is left
-    out. It is checked separately, because it may run in another place than the task.
+    out. Callers check the executor separately, because it may run in another place than the task.
     """
     rules = FIELDS[message]
     entries: list[tuple[str, FieldRule, bool]] = []

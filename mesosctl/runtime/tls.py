@@ -1,10 +1,10 @@
 """Builds the TLS contexts of servers and clients from the environment variables `LIBPROCESS_SSL_*`.
 
-The variables are those of Apache Mesos (its docs/ssl.md), and are written here without the prefix. As in Mesos, a
-server's certificate is verified only with `VERIFY_SERVER_CERT` (or `VERIFY_CERT`), and clients need a certificate only
-with `REQUIRE_CLIENT_CERT` (or `REQUIRE_CERT`). Ciphers are OpenSSL's defaults unless `CIPHERS` is set. Only TLS 1.2 and
-1.3 are supported. With `SUPPORT_DOWNGRADE`, servers also accept plain HTTP, and clients fall back to it if a server
-does not offer TLS.
+The variables are those of Apache Mesos (its docs/ssl.md), and are written here without the prefix. As in Mesos, clients
+need a certificate only with `REQUIRE_CLIENT_CERT` (or `REQUIRE_CERT`), and a server's certificate is verified only with
+`VERIFY_SERVER_CERT` (or `VERIFY_CERT`, or `REQUIRE_CERT`). Ciphers are OpenSSL's defaults unless `CIPHERS` is set. Only
+TLS 1.2 and 1.3 are supported. With `SUPPORT_DOWNGRADE`, servers also accept plain HTTP, and clients fall back to it if
+a server does not offer TLS.
 
 Two variables do not exist in Mesos. `ZOOKEEPER` applies the client settings to connections to ZooKeeper too.
 `REVOKED_FILE` names a list of revoked certificates (see `tls_revocation.py`).
@@ -87,7 +87,10 @@ _UNVERIFIED = f"The certificates of servers are not verified: set {PREFIX}VERIFY
 
 
 def load_client_tls(environment: Mapping[str, str]) -> Client | None:
-    """Return the TLS settings of a client, which needs no certificate of its own. Raises ValueError."""
+    """Return the TLS settings of a client, or None if TLS is off. Raises ValueError if a setting is invalid.
+
+    Unlike a server, a client need not have a certificate.
+    """
     settings = _Settings(environment)
     return _make_client_with_certificate(settings) if settings.enabled else None
 
@@ -95,7 +98,8 @@ def load_client_tls(environment: Mapping[str, str]) -> Client | None:
 def load_zookeeper_tls(environment: Mapping[str, str]) -> ssl.SSLContext | None:
     """Return the TLS context for connections to ZooKeeper, or None if they do not use TLS. Raises ValueError.
 
-    `SUPPORT_DOWNGRADE` does not apply, because every connection begins by sending the password.
+    `SUPPORT_DOWNGRADE` does not apply. Every connection begins by sending ZooKeeper's password, which a downgrade would
+    expose.
     """
     settings = _Settings(environment)
     return _make_client_with_certificate(settings).context if settings.zookeeper else None

@@ -45,8 +45,8 @@ class TlsChoice:
     def record_failure(self) -> bool:
         """Record that a connection has failed, perhaps because the server expects the other protocol.
 
-        From now on, the server is probed before each connection. Returns True if the next connection may use other
-        settings than the failed one, so that a retry is worthwhile.
+        From now on, the server is probed before each connection, unless the client insists on TLS. Returns True if this
+        is the first time that probing is switched on and it may change the protocol, so that a retry is worthwhile.
         """
         if self._read_again:
             with suppress(ValueError):
@@ -74,8 +74,8 @@ class TlsChoice:
 async def choose_scheme(host: str, port: int, *, secure: bool) -> str:
     """Return "https" or "http", the scheme with which to forward a request to a server.
 
-    `secure` says whether the request arrived by HTTPS. Its scheme is kept if the server accepts it. Raises OSError if
-    the server cannot be reached.
+    `secure` says whether the request arrived by HTTPS. The request keeps its scheme if the server accepts that scheme.
+    Raises OSError if the server cannot be reached.
     """
     if secure:
         return "https" if await offers_tls(host, port) else "http"
@@ -89,6 +89,7 @@ async def offers_tls(host: str, port: int) -> bool:
 
 async def accepts_plain(host: str, port: int) -> bool:
     """Check whether the server answers plain HTTP. Raises OSError if nobody listens there."""
+    # An HTTP response begins with `HTTP/`.
     return await _fetch_first_byte(host, port, _PLAIN_REQUEST) == b"H"
 
 

@@ -109,8 +109,8 @@ def make_task_message(
 ) -> wire.Task:
     """Return a task as a message of the operator API, with its secrets removed.
 
-    `resources` must be in Mesos' format for refined reservations. `told` is the last status that was sent to the
-    framework.
+    `resources` must describe reservations with the field `reservations`, not with the older `role` and `reservation`.
+    `told` is the last status that was sent to the framework.
     """
     return wire.Task(
         name=info.name,
