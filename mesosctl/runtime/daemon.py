@@ -153,8 +153,8 @@ class ServerLog(RotatingFileHandler):
         This replaces the inherited method, which formats each line a second time. A symbolic link is never rotated,
         because somebody else manages the log that it points to.
         """
-        is_long = self.stream is not None and os.fstat(self.stream.fileno()).st_size >= self.maxBytes
-        return is_long and not os.path.islink(self.baseFilename)
+        is_full = self.stream is not None and os.fstat(self.stream.fileno()).st_size >= self.maxBytes
+        return is_full and not os.path.islink(self.baseFilename)
 
 
 class PrintableFormatter(logging.Formatter):

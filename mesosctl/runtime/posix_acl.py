@@ -69,7 +69,7 @@ def _update_acl(directory: Path, name: str, new_entries: Entries) -> None:
 
 def _read_acl(directory: Path, name: str) -> Entries:
     """Return the entries of the ACL in the extended attribute `name`. The result is empty if there is no such ACL."""
-    with suppress(OSError):  # it has no such list
+    with suppress(OSError):  # the directory has no such ACL
         content = os.getxattr(directory, name)[len(_VERSION) :]
         return {(tag, entry_id): permissions for tag, permissions, entry_id in _ENTRY.iter_unpack(content)}
     return {}

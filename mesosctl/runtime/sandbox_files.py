@@ -43,14 +43,14 @@ def open_in_sandbox(sandbox: str, path: str, flags: int, mode: int = 0o666) -> i
     relative = PurePosixPath(path)
     directory = _open_directory(sandbox, relative.parent, create=False)
     try:
-        owner = os.fstat(directory).st_uid
+        directory_owner = os.fstat(directory).st_uid
         file = os.open(relative.name, flags | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY, mode, dir_fd=directory)
     finally:
         os.close(directory)
 
     status = os.fstat(file)
     # Refuse a hard link to a file of root in another user's directory. The task may have linked a file of the host.
-    is_foreign_link = status.st_nlink > 1 and status.st_uid == 0 and owner != 0
+    is_foreign_link = status.st_nlink > 1 and status.st_uid == 0 and directory_owner != 0
     if not stat.S_ISREG(status.st_mode) or is_foreign_link:
         os.close(file)
         raise OSError(errno.EINVAL, "Not a regular file of the sandbox", path)

@@ -53,24 +53,24 @@ def redact_secrets(message: M) -> M:
 
     A message that has nothing to remove may be returned as it is.
     """
-    shown: Any = message
-    match shown:
+    redacted: Any = message
+    match redacted:
         case None:
             pass
         case Secret():
-            shown = replace(shown, value=None)
+            redacted = replace(redacted, value=None)
         case Credential():
-            shown = replace(shown, secret=None)
+            redacted = replace(redacted, secret=None)
         case CommandInfo.URI():
-            shown = replace(shown, value=without_login(shown.value))
+            redacted = replace(redacted, value=without_login(redacted.value))
         case _:
             # In any other message, redact each field that can contain something confidential.
-            kind: type = type(shown)
-            values = ((name, getattr(shown, name)) for name in _find_confidential_fields(kind))
+            message_type: type = type(redacted)
+            values = ((name, getattr(redacted, name)) for name in _find_confidential_fields(message_type))
             if changes := {name: _redact_field(value) for name, value in values if value}:
-                shown = replace(shown, **changes)
+                redacted = replace(redacted, **changes)
 
-    result: M = shown
+    result: M = redacted
     return result
 
 
@@ -84,10 +84,11 @@ def _redact_field(value: Any) -> Any:
 @cache
 def _find_confidential_fields(message: type[WireMessage]) -> tuple[str, ...]:
     """Return the names of a message type's fields that can contain a secret, a credential or a URI, at any depth."""
-    return tuple(
-        field.name
-        for field in fields(message)
-        if field.kind == "message"
-        and field.type is not message
-        and (field.type in (Secret, Credential, CommandInfo.URI) or _find_confidential_fields(field.type))
-    )
+    names: list[str] = []
+    for field in fields(message):
+        # A field of the message's own type is skipped, because the recursion would never end.
+        if field.kind != "message" or field.type is message:
+            continue
+        if field.type in (Secret, Credential, CommandInfo.URI) or _find_confidential_fields(field.type):
+            names.append(field.name)
+    return tuple(names)

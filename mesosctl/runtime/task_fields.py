@@ -87,6 +87,7 @@ def _contradicts_docker(container: ContainerInfo, place: Place) -> bool:
         return False
 
     published = {(mapping.host_port, mapping.container_port) for mapping in docker.port_mappings}
+    # A DockerInfo with the network mode USER takes any network name. Other modes allow only their own name, or none.
     implied_names = (None, "", BRIDGE_NETWORK) if docker.network is _Network.BRIDGE else (None, "")
     for network in container.network_infos:
         if docker.network is not _Network.USER and network.name not in implied_names:
@@ -98,8 +99,16 @@ def _contradicts_docker(container: ContainerInfo, place: Place) -> bool:
 
 def _is_unsupported_source(source: Volume.Source, place: Place) -> bool:
     """Check whether a volume has a type of source that cannot be mounted where the task runs."""
-    in_engine = source.type is _Source.Type.DOCKER_VOLUME and place is Place.DOCKER
-    return not in_engine and source.type not in (_Source.Type.HOST_PATH, _Source.Type.SANDBOX_PATH, _Source.Type.SECRET)
+    if source.type is _Source.Type.DOCKER_VOLUME:
+        return place is not Place.DOCKER
+    return source.type not in (_Source.Type.HOST_PATH, _Source.Type.SANDBOX_PATH, _Source.Type.SECRET)
+
+
+def _asks_for_other_ipc_mode(linux: LinuxInfo, place: Place) -> bool:
+    """Check whether `ipc_mode` differs from what the task will get: PRIVATE in Docker, and SHARE_PARENT elsewhere."""
+    asks_for_private = linux.ipc_mode is LinuxInfo.IpcMode.PRIVATE
+    gets_private = place is Place.DOCKER
+    return asks_for_private != gets_private
 
 
 _Network = ContainerInfo.DockerInfo.Network
@@ -213,7 +222,7 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
             "a task with an image has process ids of its own; use type DOCKER with the parameter `pid`",
         ),
         "ipc_mode": _refuse_if(
-            lambda linux, place: (linux.ipc_mode is LinuxInfo.IpcMode.PRIVATE) != (place is Place.DOCKER),
+            _asks_for_other_ipc_mode,
             "it is always PRIVATE for a task with an image, and SHARE_PARENT for others",
         ),
         "shm_size": _refuse_if(_runs_on_host, "a task without an image uses /dev/shm of its host"),
@@ -331,8 +340,12 @@ def describe_unsupported_field(message: WireMessage | None, place: Place, path: 
 
     `path` is the name by which the error refers to the message itself.
     """
-    refusal = _find_unsupported_field(message, place) if message else None
-    return f"'{path}{refusal[0]}' is not supported: {refusal[1]}" if refusal else None
+    unsupported = _find_unsupported_field(message, place) if message else None
+    if unsupported is None:
+        return None
+
+    field_path, reason = unsupported
+    return f"'{path}{field_path}' is not supported: {reason}"
 
 
 def _find_unsupported_field(message: WireMessage, place: Place) -> tuple[str, str] | None:
@@ -351,11 +364,13 @@ def _find_unsupported_field(message: WireMessage, place: Place) -> tuple[str, st
         if descends and isinstance(value, tuple):
             for index, item in enumerate(value):
                 if inner := _find_unsupported_field(item, place):
+                    inner_path, reason = inner
                     # An element of a list is identified by its name or its path, or else by its index.
                     key = getattr(item, "name", None) or getattr(item, "container_path", index)
-                    return f".{name}[{key}]{inner[0]}", inner[1]
+                    return f".{name}[{key}]{inner_path}", reason
         elif descends and (inner := _find_unsupported_field(value, place)):
-            return f".{name}{inner[0]}", inner[1]
+            inner_path, reason = inner
+            return f".{name}{inner_path}", reason
     return None
 
 

@@ -80,7 +80,7 @@ def load_server_tls(environment: Mapping[str, str]) -> Tls | None:
     client_settings = settings.make_client()
     settings.load_certificate(client_settings.context)
     warnings = () if client_settings.context.verify_mode is ssl.CERT_REQUIRED else (_UNVERIFIED,)
-    return Tls(server, client_settings, client_settings.downgrades, warnings)
+    return Tls(server, client_settings, plain_too=client_settings.downgrades, warnings=warnings)
 
 
 _UNVERIFIED = f"The certificates of servers are not verified: set {PREFIX}VERIFY_SERVER_CERT=true and {PREFIX}CA_FILE"
@@ -140,7 +140,9 @@ def executor_variables(environment: Mapping[str, str]) -> dict[str, str]:
     If the agent requires client certificates, its executors are given the agent's own certificate and key.
     """
     settings = _Settings(environment)
-    names = (*_EXECUTOR_VARIABLES, *(_CERTIFICATE_VARIABLES if settings.requires_clients else ()))
+    names: tuple[str, ...] = _EXECUTOR_VARIABLES
+    if settings.requires_clients:
+        names += _CERTIFICATE_VARIABLES
     variables = {PREFIX + name: settings.get_text(name) for name in names}
     return {name: value for name, value in variables.items() if value} if settings.enabled else {}
 
@@ -160,6 +162,7 @@ class _Settings:
         if self.zookeeper and not self.enabled:
             raise ValueError(f"{PREFIX}ZOOKEEPER needs {PREFIX}ENABLED")
         self.requires_clients = any(self.get_bool(name) for name in _REQUIRE_CLIENT_VARIABLES)
+        """Whether clients must present a certificate."""
 
     def get_text(self, name: str) -> str:
         return self._variables.get(name, "")
@@ -180,8 +183,8 @@ class _Settings:
             context = client_tls.create_unverified_context()
         return Client(
             self.restrict_versions_and_ciphers(context),
-            self.get_bool("VERIFY_IPADD"),
-            self.get_bool("SUPPORT_DOWNGRADE"),
+            by_address=self.get_bool("VERIFY_IPADD"),
+            downgrades=self.get_bool("SUPPORT_DOWNGRADE"),
         )
 
     def restrict_versions_and_ciphers(self, context: ssl.SSLContext) -> ssl.SSLContext:

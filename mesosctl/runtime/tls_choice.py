@@ -52,9 +52,10 @@ class TlsChoice:
             with suppress(ValueError):
                 self._own_settings = self._read_again()
 
-        may_change = not self._should_probe and (self._own_settings is None or self._own_settings.downgrades)
+        may_use_either_protocol = self._own_settings is None or self._own_settings.downgrades
+        is_worth_retrying = not self._should_probe and may_use_either_protocol
         self._should_probe = True
-        return may_change
+        return is_worth_retrying
 
     async def choose_settings(self, host: str, port: int) -> Client | None:
         """Return the TLS settings for the next connection to a server, or None for plain HTTP.
@@ -65,6 +66,7 @@ class TlsChoice:
         if not self._should_probe or (own and not own.downgrades):
             return own
 
+        # A client with TLS enabled prefers TLS, and a client without it prefers plain HTTP.
         if own:
             return own if await offers_tls(host, port) else None
         only_tls = not await accepts_plain(host, port) and await offers_tls(host, port)
