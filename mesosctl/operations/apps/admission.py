@@ -1,8 +1,9 @@
 """Asks Marathon for a dry run of a change to apps or jobs, and turns the result into the error that stops a command.
 
-The result is a `Verdict`. It lists refusals, probable mistakes that the user can override with `--accept CODE`, and
-warnings. The rules live in Marathon and in `shared.marathon_model`, not here. If a Marathon has no dry run (Apache's,
-and ours before 0.4), the same checks are run locally as far as possible.
+The result is a `Verdict`, and each problem in it is a `Finding`. There are three kinds: refusals, probable mistakes
+that the user can override with `--accept CODE`, and warnings. The rules live in Marathon and in
+`shared.marathon_model`, not here. If a Marathon has no dry run (Apache's, and ours before 0.4), the same checks are run
+locally as far as possible.
 """
 
 from __future__ import annotations
@@ -55,7 +56,7 @@ def make_refusal_error(
     """
     mistakes = verdict.list_unaccepted_mistakes(tuple(accepted))
     has_misspelt_field = any(mistake.code == Code.UNKNOWN_FIELD for mistake in mistakes)
-    # An unknown field is often the reason for a refusal, so it is reported instead.
+    # A misspelt field often causes the refusal, so the field is reported instead of the refusal.
     if verdict.refusals and not has_misspelt_field:
         return _choose_refusal_error(verdict.refusals, sources or {})
 
@@ -68,8 +69,9 @@ def make_refusal_error(
 
 
 def list_known_unserved(verdict: Verdict) -> frozenset[str]:
-    """Return the apps whose labels ask for something that will not be served, which the user has accepted now or
-    earlier.
+    """Return the ids of the apps whose labels ask for something, such as a URL, that the cluster will not serve.
+
+    The user has accepted that problem, either now or in an earlier command.
     """
     findings = (*verdict.mistakes, *verdict.warnings)
     return frozenset(finding.id for finding in findings if finding.code in (Code.NOT_SERVED, Code.UNKNOWN_LABEL))
@@ -78,7 +80,8 @@ def list_known_unserved(verdict: Verdict) -> frozenset[str]:
 def list_lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Finding, ...]:
     """Return the warnings about fields that Marathon ignores or drops in an unchanged definition.
 
-    They do not stop the command, but the app does not do what its file says. Accepted codes are left out.
+    These warnings do not stop the command, but the app does not do what its file says. Warnings whose codes are in
+    `accepted` are omitted.
     """
     return tuple(finding for finding in verdict.warnings if finding.code in _LOST and finding.code not in accepted)
 
@@ -93,8 +96,9 @@ def list_data_risks(verdict: Verdict) -> tuple[Finding, ...]:
 
 
 def add_lost_field_warnings(definitions: Sequence[Spec], verdict: Verdict) -> Verdict:
-    """Return the verdict plus a warning for each ignored or dropped field in definitions that Marathon has not
-    checked.
+    """Return the verdict plus a warning for each field in `definitions` that Marathon would ignore or drop.
+
+    This is for definitions that were not part of the dry run, so they are checked locally.
     """
     if not definitions:
         return verdict
@@ -185,7 +189,7 @@ def _fetch_setup(marathon: MarathonClient) -> Setup | None:
         return None
     if info.setup is not None:
         return msgspec.convert(info.setup, Setup)
-    # The first release reports fewer settings, so assume the most permissive ones.
+    # Our first release does not report all of these settings, so assume the most permissive values for the others.
     return Setup("default", info.config.features, info.config.mesos_role or "*", apache_mesos=True)
 
 
@@ -194,7 +198,7 @@ def _find_unsupported_features(marathon: MarathonClient, definition: Spec) -> li
     provide.
     """
     violations: list[Violation] = []
-    # If parsing fails, either `preview` has refused the definition already, or it is only a partial one.
+    # If parsing fails, either `preview_change` has refused the definition already, or the definition is partial.
     with suppress(ModelError):
         spec: RunSpec = parse_pod(definition) if specs.is_pod(definition) else parse_app(definition)
         if spec.secrets:

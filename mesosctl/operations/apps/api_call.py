@@ -52,6 +52,7 @@ class ApiCall:
         change.
         """
         if self.method in ("GET", "HEAD", "OPTIONS"):
+            # Despite its method, a GET of this path changes the server's log level.
             return self.path.endswith("/logging/toggle")
         with suppress(ValueError, LookupError, TypeError):
             if self.path.endswith("/api/v1"):
@@ -91,8 +92,8 @@ def build_api_call(path: str, method: str | None, body: bytes | None, headers: S
 def choose_server(connection: ClusterConnection, call: ApiCall, to: str | None) -> HttpServer:
     """Return the server for a request: a responding Marathon, or the leading master.
 
-    `to` selects one of them, and otherwise the request's path does. Raise MesosctlError if the server cannot be
-    reached, or would leak the user's password to an agent.
+    `to` is `marathon` or `master`. If it is None, the request's path decides. Raise MesosctlError if the server cannot
+    be reached, or would leak the user's password to an agent.
     """
     if (to or call.server) == "marathon":
         return connection.marathon.find_responding_server()

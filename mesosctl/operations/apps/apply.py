@@ -34,13 +34,16 @@ from mesosctl.support.frozen import frozen
 class ApplyPlan(ReleasePlan):
     pruned_groups: tuple[str, ...] = ()
     jobs: JobsPlan | None = None
-    """The plan for the jobs, if the files define any. They are stored after the release works, since they often need
-    its apps.
+    """The plan for the jobs, if the files define any. Jobs are stored only after the release has succeeded, because
+    they often need the release's apps.
     """
 
 
 def read_definitions_to_apply(files: Sequence[str]) -> tuple[list[Definition], list[Definition]]:
-    """Read files and folders, and return two lists: the apps, pods and groups, and the jobs. May raise UsageError."""
+    """Read files and folders, and return two lists: first the apps, pods and groups, then the jobs.
+
+    Raise UsageError if a file is not valid, or a definition has no id.
+    """
     others, jobs = split_jobs(definition for file in expand_folders(files) for definition in read(file))
     return list(map(with_own_id, others)), jobs
 
@@ -58,10 +61,12 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
     """The groups to prune. If it is empty, `--prune` applies to the groups that the files define."""
     force: bool = False
     accepted: Sequence[str] = ()
+    """The codes of the probable mistakes that the user overrides with `--accept`."""
 
     def plan(self, connection: ClusterConnection) -> ApplyPlan:
         """Compare the files with Marathon's definitions, and return what to create, update and destroy."""
         scope = self._find_groups_to_prune()
+        # `tree.specs` has the apps and pods in the files, and `tree.present` has everything that Marathon has stored.
         tree = DesiredTree(connection.marathon, self.definitions)
         desired = [
             _plan_replacement(tree.present[id].body, member) if id in tree.present else plan_creation(member)
@@ -77,6 +82,8 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         plan = ApplyPlan(
             changes=(*desired, *pruned), groups=tuple(tree.find_group_changes()), pruned_groups=tuple(scope)
         )
+        # Add the result of Marathon's dry run, and divide the changes into waves that are deployed in order of
+        # dependency.
         plan = complete_plan(
             plan, tree, connection, command="app apply", force=self.force, accepted=self.accepted, judged=desired
         )
@@ -152,6 +159,7 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
     none.
     """
     from_file = specs.build_replacement(before, definition.body)
+    # A rollback never removes or shrinks a volume. Keep what it has left, even if the file does not have it.
     after = with_volumes_of_rollbacks(from_file, before)
     # The labels that mesosctl itself adds do not count as a change by the user.
     change = compare_specs(_strip_own_labels(before), _strip_own_labels(after), whole=True)
@@ -164,7 +172,7 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
     elif specs.is_suspended_by_rollback(before):
         kind = ChangeKind.SCALE
 
-    # A change of only mesosctl's own labels would restart the app, so it is left out.
+    # Changing only mesosctl's own labels would restart the app, so keep them unless the app is updated anyway.
     if kind is not ChangeKind.UPDATE and "labels" in from_file:
         after = {**after, "labels": from_file["labels"]}
     asks_for_none = specs.stated_instances(definition.body) == 0

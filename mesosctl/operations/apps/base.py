@@ -1,4 +1,4 @@
-"""Defines the interface of an operation on Marathon, such as a release, a rollback, or a change of a job or a secret.
+"""Defines the interface of an operation on Marathon, such as a deployment, a rollback, or a change of a job or secret.
 
 Such an operation needs only credentials for Marathon, and no inventory, SSH access or lock on the hosts. It neither
 prints nor asks anything. Its plan, its events and its outcome are data, which `cli.perform` shows to the user.
@@ -20,12 +20,14 @@ class MarathonPlan:
     """What an operation will do. Operations add fields of their own, with `@frozen(kw_only=True)`."""
 
     pending: bool = True
-    """False if the operation would change nothing. It is applied anyway, because it may have to wait for something."""
+    """Whether the operation would change anything. It is applied in either case, since it may have to wait for apps."""
     question: str = ""
     """What the user has to confirm; "" if the operation needs no confirmation."""
     refusal: MesosctlError | None = None
-    """The error that forbids the operation, for a plan that is still worth showing. It ends a dry run and a real run
-    alike.
+    """The error that forbids the operation, if any.
+
+    It is returned here instead of being raised, so that the plan can be shown first. Both a dry run and a real run then
+    end with this error.
     """
 
 

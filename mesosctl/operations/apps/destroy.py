@@ -1,6 +1,4 @@
-"""Implements `mesosctl app destroy`, which stops the instances of apps, pods or groups, and deletes their
-definitions.
-"""
+"""Implements `mesosctl app destroy`, which stops and deletes apps, pods or whole groups."""
 
 from __future__ import annotations
 
@@ -58,6 +56,7 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
             question=f"Destroy {', '.join(doomed or ids)}?",
         )
 
+        # A deployment that is still trying to start these apps for the first time is overridden without `--force`.
         force = self.force or are_locked_only_by_first_start(connection.marathon, doomed, among=doomed)
         return add_verdict(plan, connection, Change(removals=ids, force=force), command="app destroy")
 

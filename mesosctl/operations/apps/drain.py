@@ -1,11 +1,11 @@
 """Drains a Mesos agent: moves its apps and pods to other agents, so that its host can be stopped.
 
 Replacements start before anything is killed. First the agent stops getting new tasks. Then each app is scaled up by the
-number of instances that it has there. Once the new ones are ready, the old ones are killed and the app is scaled back.
-Whatever cannot move is killed at the end, when the master drains the agent.
+number of instances that it has on this agent. Once the new instances are ready, the old ones are killed and the app is
+scaled back. Whatever cannot move is killed at the end, when the master drains the agent.
 
-The original instance counts are saved in a file on the control machine, so that an interrupted drain can be resumed or
-undone.
+The original instance counts are saved in a file on the machine that runs mesosctl, so that an interrupted drain can be
+resumed or undone.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from mesosctl.support.text import plural
 from mesosctl.transport import TransportError
 
 Workloads = Mapping[str, AppState]
-"""The state of all apps and pods, by id."""
+"""The state of all apps and pods, by id. `AppState.wanted` is the instance count that Marathon is set to run."""
 
 
 class Drain:
@@ -79,8 +79,8 @@ class Drain:
     def run(self, confirmed: Moves, tell: Callable[[str], None]) -> None:
         """Drain the agent, and return once it has no tasks. `tell` is called with progress messages.
 
-        A task is killed without a replacement only if `confirmed`, the plan that the operator has seen, lists that. If
-        the drain cannot continue, it raises MesosctlError, and the apps keep running.
+        `confirmed` is the plan that the operator has seen. An app loses a task without a replacement only if that plan
+        said so. If the drain cannot continue, it raises MesosctlError, and the apps keep running.
         """
         self._refuse_concurrent(confirmed)
         self._wait_for_deployments(confirmed.agent, tell)
@@ -105,7 +105,7 @@ class Drain:
             self._master.deactivate(agent)
 
     def undo(self) -> None:
-        """Let the agent get tasks again, and scale back what an interrupted drain has left with more instances."""
+        """Scale back the apps that an interrupted drain has left scaled up, and let the agent get tasks again."""
         if self._marathon and self.is_unfinished:
             fix = "wait for that deployment, or end it with `mesosctl app cancel APP`; then run this again"
             with self._explain_locks(fix):
@@ -183,6 +183,7 @@ class Drain:
         moving = [move for move in plan.moves if move.replaced]
         original_counts = self._read_original_counts(current) | {move.app: move.instances for move in moving}
         targets = {move.app: move.instances + len(move.replaced) for move in moving}
+        # For each app, the file has the original count and the temporary count.
         counts = {
             id: (instances, max(current[id].wanted, targets.get(id, 0))) for id, instances in original_counts.items()
         }
@@ -246,7 +247,9 @@ class Drain:
             raise MesosctlError(f"{self._host.name} still has tasks after {self._timeout:g} s", fix=fix)
 
     def _read_original_counts(self, current: Workloads) -> dict[str, int]:
-        """Return the original instance count of each app that this drain has scaled up, unless someone has scaled it
+        """Return the original instance count of each app that this drain has scaled up.
+
+        An app is omitted if its current count shows that it has been scaled back, or that someone else has scaled it
         since.
         """
         counts = _read_saved_counts(self._counts_file).items()
@@ -285,7 +288,7 @@ def _read_saved_counts(path: Path) -> dict[str, tuple[int, int]]:
         counts = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError):
         return {}
-    # An entry with only the original count is valid too. A drain at most doubles that count.
+    # The file may have only the original count of an app. Then assume the highest temporary count, which is twice that.
     return {id: (saved[0], saved[1]) if isinstance(saved, list) else (saved, 2 * saved) for id, saved in counts.items()}
 
 

@@ -24,12 +24,13 @@ class Move:
 
     app: str
     tasks: tuple[str, ...]
+    """The ids of its tasks on the agent."""
     instances: int
     """Its instance count before and after the drain."""
     killed: int = 0
     """How many of the tasks are killed before they have a replacement."""
     reason: str = ""
-    """Why those tasks get no replacement first."""
+    """Why the `killed` tasks get no replacement first."""
     waits: str = ""
     """What the drain will probably have to wait for."""
     elsewhere: int = 0
@@ -50,8 +51,8 @@ class Moves:
     agent: Agent
     moves: tuple[Move, ...]
     others: tuple[str, ...]
-    """The names of other frameworks with tasks on the agent. They decide for themselves what happens after these are
-    killed.
+    """The names of the frameworks other than Marathon that have tasks on the agent. Their tasks are killed, and each
+    framework decides for itself whether to replace them.
     """
     runs: tuple[ActiveRun, ...] = ()
     """The job runs on the agent. They cannot move, so the drain waits for them, and kills them after its timeout."""
@@ -83,8 +84,8 @@ def plan_moves(
     `original` has the original instance counts of the apps that an interrupted drain has scaled up. Unless the drain
     `waits_for_room`, tasks for which no other agent has room are killed.
 
-    `silent` lists the inventory's other hosts whose agents are down. If only those could take the tasks, that counts as
-    a lack of room that may pass.
+    `silent` lists the inventory's other hosts whose agents are down. These agents may come back, so if no other agent
+    could take the tasks, the drain waits for them as it would wait for room.
     """
     leaving = {node.id: node for node in (agent, *together_with)}
     candidates = [node for node in agents if node.id not in leaving and node.connected and not node.deactivated]
@@ -140,8 +141,8 @@ def _place_replacements(
 ) -> tuple[int, str, str]:
     """Simulate how Marathon would place `needed` replacements of an app or a pod.
 
-    Return how many of them can start, the reason why the rest cannot, and the lack of resources that they will have to
-    wait for. Either text may be "".
+    Return three values: how many replacements can start, why the rest cannot, and which free resources the drain will
+    have to wait for. Either text may be "".
 
     `placed` has the agent of each instance. Instances on the drained agent count too, because they still run. The
     replacements are appended to `placed`, and their resources are subtracted from `free`.

@@ -28,7 +28,7 @@ class RollbackResult(StrEnum):
     SUSPENDED = "suspended"
     """It was new, but has persistent volumes, so it was only scaled to zero."""
     KEPT = "kept"
-    """It was left alone, because the release gave it persistent volumes that the previous definition would delete."""
+    """It was left alone, because the release gave it persistent volumes, which a rollback would delete."""
     SUPERSEDED = "superseded"
     """It was left alone, because someone else has changed it since."""
 
@@ -65,7 +65,7 @@ class WatchBegan:
     """The command has begun to wait for these apps and pods."""
 
     title: str
-    """Empty if the progress is not worth showing."""
+    """The heading of the progress output. It is empty if the progress is not worth showing."""
     ids: tuple[str, ...]
 
 
@@ -109,10 +109,11 @@ class AppReport:
     id: str
     reached: Reached
     state: AppState | None = None
-    """None if it no longer exists."""
+    """None if the app or pod no longer exists."""
     addresses: tuple[str, ...] = ()
     """The addresses at which this machine reaches the instances."""
     access: AppAccess = AppAccess()
+    """The URLs and DNS names under which clients reach it, and whether they are served."""
     doubts: tuple[str, ...] = ()
     """Reasons why the app may not work, other than problems with its URLs."""
 

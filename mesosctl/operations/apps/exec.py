@@ -1,7 +1,7 @@
-"""Chooses the task in which `mesosctl app exec` runs a command, and how to enter it.
+"""Chooses the task in which `mesosctl app exec` runs a command, and how to connect to that task.
 
-A task is normally entered through its agent's API. If the cluster's Mesos cannot do that for a Docker task, the command
-goes over SSH to the Docker engine on the agent's host.
+The command normally goes through the API of the task's Mesos agent. If the cluster's Mesos cannot run commands in
+Docker tasks, the command goes over SSH to the Docker engine on the agent's host.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ def _make_ssh_opener(
     cluster: DeclaredCluster, hostname: str, container: ContainerId
 ) -> Callable[[], AttachableSession]:
     """Return a function that opens a session over SSH, through the Docker engine on an agent's host."""
-    # These imports are local, because entering other tasks does not need them.
+    # These imports are local, so that the usual path through the agent's API does not have to load them.
     from mesosctl.clients.docker_session import DockerSession
     from mesosctl.engine.command import PATH
     from mesosctl.inventory.resolve import resolve_cluster

@@ -44,6 +44,7 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
 
     def apply(self, plan: KillPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         (change,), instance = plan.changes, plan.instance
+        # `asked_for_none` keeps the report from warning about an app that has zero instances.
         tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=[change.id])
         specs.kill(connection.marathon, change.id, instance)
         title = f"kill {instance.task} on {instance.host}"
@@ -52,9 +53,7 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
 
 
 def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
-    """Return a warning if the task is unreachable, so that it may keep running while its replacement starts
-    elsewhere.
-    """
+    """Return a warning if the task is unreachable, because it may then keep running alongside its replacement."""
     if instance.state != "TASK_UNREACHABLE" or specs.has_volumes(spec):
         return ()
     warning = warn_of_second_copy(spec["id"], [instance.host])

@@ -54,7 +54,7 @@ class RunRemark:
 
 @frozen()
 class RunStopped:
-    """The run was stopped by Ctrl-C, and has ended. The operation then returns no outcome."""
+    """The event that Ctrl-C has stopped the run. The operation then raises KeyboardInterrupt instead of returning."""
 
     run: RunStatus
 
@@ -85,6 +85,7 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             cmd=task.cmd, image=task.image, cpus=task.cpus, mem=task.mem, group=jobs.deploy_group()
         )
         connection.refuse_images_without_docker([{"id": job["id"], "container": job["run"]}])
+        # A dry run, which raises an error if Marathon would refuse the job.
         jobs.preview_put(job, exists=False)
         return JobRunPlan(id=job["id"], title=task.cmd or task.image or "", temporary=job)
 

@@ -64,7 +64,7 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
     accepted: Collection[str] = ()
     """The codes of the probable mistakes that the user accepts."""
     command: str = "job apply"
-    """The command whose `--accept` a refusal suggests."""
+    """The command that the user has typed. An error message suggests repeating it with `--accept`."""
 
     def plan(self, connection: ClusterConnection) -> JobsPlan:
         """Have Marathon check the definitions, and compare them with the stored jobs."""
@@ -72,6 +72,7 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
         connection.refuse_images_without_docker(
             {"id": job.id, "container": job.body["run"]} for job in self.definitions
         )
+        # "schedules" asks Marathon to embed each job's schedules in the response.
         stored = {job.id: job for job in jobs.jobs("schedules")}
 
         verdict = admission.fetch_verdict(connection, Change(jobs=tuple(job.body for job in self.definitions)))
@@ -101,7 +102,7 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
         return plan.changes
 
     def _compare_jobs(self, jobs: JobClient, stored: dict[str, JobStatus]) -> tuple[JobChange, ...]:
-        """Return the change for each definition, or raise one InvalidDefinition that lists all those that are invalid.
+        """Return the change for each definition, or raise one InvalidDefinition that lists all the invalid definitions.
 
         Only a Marathon before 0.4 refuses definitions at this point, because it gives no verdict beforehand.
         """
@@ -169,7 +170,8 @@ def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | No
 def _downgrade_old_mistakes(verdict: Verdict, changes: Sequence[JobChange]) -> Verdict:
     """Return the verdict with the mistakes in unchanged jobs turned into warnings.
 
-    For a Marathon before 0.4 the verdict is computed locally, and treats every job and its mistakes as new.
+    A mistake that is already stored should not stop the command. This matters for a Marathon before 0.4: its verdict is
+    computed locally, and treats every job and its mistakes as new.
     """
     unchanged = {change.id for change in changes if change.kind == "none"}
     return msgspec.structs.replace(

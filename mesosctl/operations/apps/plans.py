@@ -62,7 +62,7 @@ class SpecChange:
 
     @property
     def resumes(self) -> bool:
-        """Whether the change starts an app again that a rollback has suspended."""
+        """Whether the change starts an app again that was scaled to zero by the rollback of a failed deployment."""
         return specs.is_suspended_by_rollback(self.before) and specs.instances_of(self.after, 0) > 0
 
 
@@ -121,7 +121,11 @@ def add_verdict(
     accepted: Collection[str] = (),
     sources: Mapping[str, str] | None = None,
 ) -> AnyPlan:
-    """Return the plan with Marathon's verdict on `change`, and with the refusal that follows from it, if any."""
+    """Return the plan with Marathon's verdict on `change`, and with the error that forbids the change, if any.
+
+    `command` is the user's command, `accepted` has the codes given with `--accept`, and `sources` maps each id to the
+    file that defines it.
+    """
     verdict = admission.fetch_verdict(connection, change)
     return replace(
         plan,
@@ -139,6 +143,7 @@ def find_losses(
     with_volumes = tuple(spec["id"] for spec in doomed if specs.has_volumes(spec))
     if not connection.cluster:
         return DestructionLosses(with_volumes=with_volumes)
+    # The client of the agents' trash also reports their live tasks and volumes.
     trash = connection.trash()
     holdings = trash.holdings_below(list(groups)) if groups else trash.holdings_of(list(doomed))
     return DestructionLosses(holdings=tuple(holdings), with_volumes=with_volumes)

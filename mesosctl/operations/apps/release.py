@@ -50,7 +50,8 @@ _RESULTS = {
 class AppsRelease:
     """One release that is being applied.
 
-    With `creates_only`, as for `app run`, a new app gets its instances in the same request that creates it.
+    `title` begins the heading of the progress output. With `creates_only`, as for `app run`, a new app gets its
+    instances in the same request that creates it.
     """
 
     def __init__(
@@ -73,6 +74,7 @@ class AppsRelease:
         self._rolls_back = rolls_back
 
         self._requests = ReleaseRequests(connection.marathon, plan, force=force, creates_only=creates_only)
+        # The fields in the user's files that Marathon ignores or drops. The final report repeats them.
         self._lost_fields = list_lost_fields(plan.verdict, plan.accepted)
         self.tracker = DeploymentTracker(
             connection,
@@ -106,7 +108,7 @@ class AppsRelease:
         """Wait for the apps that the release left unchanged, if they are not working yet, and report them.
 
         An app that matches its file may still be deploying or broken, after an earlier run that was not rolled back.
-        With `reports_all`, those that already work are reported too.
+        With `reports_all`, the apps that already work are reported too. `reached` is the state to report.
         """
         unchanged = {change.id: change.after for change in self._plan.select_changes(ChangeKind.NONE)}
         goal = WaitGoal(unserved=self.tracker.make_lenient_judgement(unchanged).list_blocking_urls)
@@ -120,6 +122,7 @@ class AppsRelease:
             return
 
         try:
+            # The apps only have to stay ready for one polling interval.
             self.tracker.await_working_release(awaited, [], f"wait for {', '.join(awaited)}", steady=waiting.EVERY)
         except DeploymentError as error:
             id = error.id if isinstance(error, ReleaseFailed) else next(iter(awaited))
@@ -159,6 +162,7 @@ class AppsRelease:
 
         sent_ids = {change.id for _, changes in self._requests.sent for change in changes}
         sent = [change for change in self._plan.released if change.id in sent_ids]
+        # New code must keep running for a while before the release counts as a success.
         stable_seconds = self._options.stable if is_last and any(map(_starts_new_code, sent)) else 0.0
 
         try:
@@ -188,6 +192,7 @@ class AppsRelease:
         is_complete = not {RollbackResult.KEPT, RollbackResult.SUPERSEDED} & set(requests.results.values())
         self._emit(RollbackEnded(is_complete=is_complete, reports=reports))
 
+        # Add the current state of each app that should still have instances.
         summaries = {
             report.id: f": {report.state.summary}" for report in reports if report.state and report.state.wanted
         }
@@ -208,8 +213,8 @@ class AppsRelease:
         return _RESULTS[result]
 
     def _await_rollback(self) -> tuple[AppReport, ...]:
-        """Wait until the rolled-back apps have settled and the new ones are gone. Return reports on those that
-        remain.
+        """Wait until the rolled-back apps have settled and the new apps are gone. Return reports on the remaining
+        apps.
         """
         results, undoing = self._requests.results, self._requests.undoing
         reports: tuple[AppReport, ...] = ()
@@ -253,7 +258,7 @@ def make_rolled_back_error(cause: MesosctlError, lines: Sequence[str]) -> Mesosc
     """Return the error for a failed release, with a line for each thing that was rolled back."""
     is_timeout = isinstance(cause, DeploymentError) and not isinstance(cause, ReleaseFailed)
     what = "\n  ".join([cause.what, *lines])
-    # The fix of a timeout is to keep waiting, which makes no sense after a rollback.
+    # The advice for a timeout is to keep waiting, which makes no sense after a rollback.
     return MesosctlError(what, where=cause.where, fix=None if is_timeout else cause.fix)
 
 
@@ -262,7 +267,8 @@ def make_failed_rollback_error(
 ) -> MesosctlError:
     """Return the error for a rollback that did not complete.
 
-    `lines` describes each changed secret, because its new value may break the old definition too.
+    `cause` is why the release failed, and `error` is why the rollback failed. `lines` describes each changed secret,
+    because the secret's new value may break the old definition too.
     """
     what = "\n  ".join([cause.what, f"the rollback did not complete: {error.what}", *lines])
     return MesosctlError(what, where=cause.where, fix=f"see what is running now: {connection.format_command('list')}")
