@@ -165,9 +165,11 @@ def _compute_verdict_locally(connection: ClusterConnection, change: Change) -> V
     changed = {effect.id for effect in verdict.consequences if effect.action != "none"}
 
     refusals = list(verdict.refusals)
-    for definition in (*change.apps, *change.pods) if setup else ():
-        if definition["id"] in changed:
-            refusals += _find_unsupported_features(marathon, definition)
+    # `setup` is None for a Marathon that is not ours, whose features are unknown.
+    if setup:
+        for definition in (*change.apps, *change.pods):
+            if definition["id"] in changed:
+                refusals += _find_unsupported_features(marathon, definition)
 
     blocking_deployments = tuple(deployment.id for deployment in list_in_progress(marathon, changed)) if changed else ()
     if blocking_deployments and not change.force:
@@ -204,6 +206,7 @@ def _find_unsupported_features(marathon: MarathonClient, definition: Spec) -> li
         if spec.secrets:
             violations += find_unusable_secrets(marathon, spec)
         parts = spec.containers if isinstance(spec, Pod) else (spec,)
+        # Only our first release reports no `setup`.
         if marathon.settings().setup is None and any(part.resourceLimits for part in parts):
             violations.append(
                 Violation("/resourceLimits", "this Marathon would ignore them; run mesosctl upgrade first")

@@ -65,7 +65,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
     def plan(self, connection: ClusterConnection) -> ApplyPlan:
         """Compare the files with Marathon's definitions, and return what to create, update and destroy."""
-        scope = self._find_groups_to_prune()
+        groups_to_prune = self._find_groups_to_prune()
         # `tree.specs` has the apps and pods in the files, and `tree.present` has everything that Marathon has stored.
         tree = DesiredTree(connection.marathon, self.definitions)
         desired = [
@@ -76,11 +76,11 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         pruned: list[SpecChange] = []
         for id, member in sorted(tree.present.items()):
             is_obsolete = not member.is_group and id not in tree.specs
-            if is_obsolete and any(is_below(id, group) for group in scope):
+            if is_obsolete and any(is_below(id, group) for group in groups_to_prune):
                 pruned.append(SpecChange(id=id, kind=ChangeKind.DESTROY, before=member.body))
 
         plan = ApplyPlan(
-            changes=(*desired, *pruned), groups=tuple(tree.find_group_changes()), pruned_groups=tuple(scope)
+            changes=(*desired, *pruned), groups=tuple(tree.find_group_changes()), pruned_groups=tuple(groups_to_prune)
         )
         # Add the result of Marathon's dry run, and divide the changes into waves that are deployed in order of
         # dependency.
@@ -166,10 +166,13 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
 
     kind = change.kind
     if kind is ChangeKind.UPDATE:
-        rescaled = specs.with_instances(change.after, specs.instances_of(before))
-        kind = kind if list_differences(rescaled, change.before, whole=True) else ChangeKind.SCALE
-    # The file asks for no instances, so the label with which a rollback has suspended the app must be removed.
+        with_old_count = specs.with_instances(change.after, specs.instances_of(before))
+        other_differences = list_differences(with_old_count, change.before, whole=True)
+        if not other_differences:
+            kind = ChangeKind.SCALE
     elif specs.is_suspended_by_rollback(before):
+        # A rollback has scaled the app to zero and marked it with a label. Nothing differs, so the file asks for zero
+        # instances too. A request is still needed to remove that label.
         kind = ChangeKind.SCALE
 
     # Changing only mesosctl's own labels would restart the app, so keep them unless the app is updated anyway.

@@ -168,6 +168,7 @@ class Drain:
 
         def list_deploying(current: Workloads) -> list[str]:
             scaled_up = self._read_original_counts(current)
+            # `actions` is empty unless a deployment affects the app, and `on` returns its instances on the agent.
             return [id for id, app in current.items() if app.actions and app.on(agent) and id not in scaled_up]
 
         if ids := list_deploying(self._fetch_workloads()):
@@ -182,19 +183,20 @@ class Drain:
         """Scale the apps up, kill their old tasks once the replacements are ready, and scale them back."""
         moving = [move for move in plan.moves if move.replaced]
         original_counts = self._read_original_counts(current) | {move.app: move.instances for move in moving}
-        targets = {move.app: move.instances + len(move.replaced) for move in moving}
+        scaled_up_counts = {move.app: move.instances + len(move.replaced) for move in moving}
         # For each app, the file has the original count and the temporary count.
-        counts = {
-            id: (instances, max(current[id].wanted, targets.get(id, 0))) for id, instances in original_counts.items()
+        saved_counts = {
+            id: (instances, max(current[id].wanted, scaled_up_counts.get(id, 0)))
+            for id, instances in original_counts.items()
         }
 
         # Save the counts before anything is scaled, so that an interrupted drain can restore them.
         with lock_state_folder(self._state):
             # Check again, because two drains may have begun at the same moment.
             self._refuse_concurrent(plan)
-            write_private(self._counts_file, json.dumps(counts))
+            write_private(self._counts_file, json.dumps(saved_counts))
 
-        for id, instances in targets.items():
+        for id, instances in scaled_up_counts.items():
             if current[id].wanted != instances:
                 workloads.scale(marathon, current[id], instances)
 
@@ -213,7 +215,9 @@ class Drain:
                 fix=f"make room on other agents or repair the app, then {self._retry_advice}",
             )
 
-        remaining = current[move.app].on(agent) if move.app in self._read_original_counts(current) else []
+        # If someone else has scaled the app meanwhile, leave its tasks alone.
+        is_still_scaled_up = move.app in self._read_original_counts(current)
+        remaining = current[move.app].on(agent) if is_still_scaled_up else []
         if old_tasks := [instance.task for instance in remaining if instance.task in move.replaced]:
             workloads.retire(marathon, current[move.app], old_tasks)
 
@@ -269,9 +273,8 @@ class Drain:
             return condition(current)
 
         election_errors = (TransportError, Unavailable)
-        return (
-            current if wait_until(holds_now, timeout=self._timeout, interval=EVERY, ignoring=election_errors) else None
-        )
+        is_met = wait_until(holds_now, timeout=self._timeout, interval=EVERY, ignoring=election_errors)
+        return current if is_met else None
 
     @contextmanager
     def _explain_locks(self, fix: str) -> Iterator[None]:
@@ -299,4 +302,6 @@ def _is_replaced(agent: Agent, move: Move, current: Workloads) -> bool:
     """
     if (workload := current.get(move.app)) is None:
         return True
-    return sum(instance.ready for instance in workload.outside(agent)) >= min(move.elsewhere, workload.wanted)
+    ready_elsewhere = sum(instance.ready for instance in workload.outside(agent))
+    required = min(move.elsewhere, workload.wanted)
+    return ready_elsewhere >= required

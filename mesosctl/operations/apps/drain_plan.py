@@ -96,36 +96,43 @@ def plan_moves(
         if not (leaving_instances := [instance for node in leaving.values() for instance in workload.on(node)]):
             continue
 
-        instances = original.get(workload.id, workload.wanted)
+        instance_count = original.get(workload.id, workload.wanted)
         staying_count = len(workload.active) - len(leaving_instances)
-        # An instance with a volume is never surplus, because each has its own data and none can stand in for another.
-        needed = (
-            len(leaving_instances)
-            if workload.is_resident
-            else max(0, min(len(leaving_instances), instances - staying_count))
-        )
+        if workload.is_resident:
+            # Each instance has a persistent volume with its own data, so none is surplus and all need a replacement.
+            needed_replacements = len(leaving_instances)
+        else:
+            needed_replacements = max(0, min(len(leaving_instances), instance_count - staying_count))
 
         placed = [node for instance in workload.active for node in agents if instance.is_on(node)]
-        replaceable, reason, waits = _place_replacements(workload, needed, candidates, placed, free, waits_for_room)
-        pinned = requirements.why_pinned(workload)
+        replaceable, reason, waits = _place_replacements(
+            workload, needed_replacements, candidates, placed, free, waits_for_room
+        )
+
+        why_pinned = requirements.why_pinned(workload)
         only_silent_agents_remain = bool(silent) and not candidates
-        if needed and only_silent_agents_remain and waits_for_room and not pinned:
-            replaceable, reason, waits = needed, "", f"no other agent is responding ({host_list(silent, 60)})"
-        if workload.actions and workload.id not in original:
+        can_wait_for_agents = waits_for_room and not why_pinned
+        if needed_replacements and only_silent_agents_remain and can_wait_for_agents:
+            replaceable, reason = needed_replacements, ""
+            waits = f"no other agent is responding ({host_list(silent, 60)})"
+
+        # An app in `original` is being deployed by this drain itself.
+        is_deploying = bool(workload.actions)
+        if is_deploying and workload.id not in original:
             waits = "its deployment has to finish first"
 
         tasks = tuple(instance.task for instance in leaving_instances)
-        elsewhere = min(instances, staying_count + replaceable)
+        elsewhere = min(instance_count, staying_count + replaceable)
         planned.append(
             Move(
                 app=workload.id,
                 tasks=tasks,
-                instances=instances,
-                killed=needed - replaceable,
+                instances=instance_count,
+                killed=needed_replacements - replaceable,
                 reason=reason,
                 waits=waits,
                 elsewhere=elsewhere,
-                is_pinned=bool(pinned),
+                is_pinned=bool(why_pinned),
             )
         )
     return tuple(planned)
@@ -147,23 +154,27 @@ def _place_replacements(
     `placed` has the agent of each instance. Instances on the drained agent count too, because they still run. The
     replacements are appended to `placed`, and their resources are subtracted from `free`.
     """
-    pinned = requirements.why_pinned(workload)
-    if needed and (pinned or not candidates):
-        return 0, pinned or "no other agent is available", ""
+    why_pinned = requirements.why_pinned(workload)
+    if needed and (why_pinned or not candidates):
+        return 0, why_pinned or "no other agent is available", ""
 
-    needs, waits = requirements.sum_resources(workload), ""
+    resources, waits = requirements.sum_resources(workload), ""
     for count in range(needed):
-        allowed, rules = allowed_agents(workload, candidates, placed)
+        allowed, constraints = allowed_agents(workload, candidates, placed)
         if not allowed:
-            return count, f"no other agent meets its constraints while it is running here: {', '.join(rules)}", waits
+            return (
+                count,
+                f"no other agent meets its constraints while it is running here: {', '.join(constraints)}",
+                waits,
+            )
 
-        chosen = min(allowed, key=lambda agent: len(list_lacking_resources(needs, free[agent.id])))
-        if short_of := list_lacking_resources(needs, free[chosen.id]):
+        chosen = min(allowed, key=lambda agent: len(list_lacking_resources(resources, free[agent.id])))
+        if short_of := list_lacking_resources(resources, free[chosen.id]):
             waits = waits or f"no other agent has enough free {' and '.join(short_of)}"
             if not waits_for_room:
                 return count, waits, ""
         else:
-            for name, amount in needs.items():
+            for name, amount in resources.items():
                 free[chosen.id][name] = free[chosen.id].get(name, 0) - amount
         placed.append(chosen)
     return needed, "", waits

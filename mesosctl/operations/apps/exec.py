@@ -55,20 +55,23 @@ def find_exec_target(
 
     chosen_instance = choose_instance(app, instance)
     agent = TaskAgent(connection.make_agent_client_factory(chosen_instance, agent_user), chosen_instance.host)
-    running = agent.running_containers()
-    task, container_name = choose_task(app.id, chosen_instance, container, running.__contains__)
+    containers_by_task = agent.running_containers()
+    task, container_name = choose_task(app.id, chosen_instance, container, containers_by_task.__contains__)
     place = f"{app.id}, instance {chosen_instance.short} on {chosen_instance.host}"
     if container_name:
         place = f"container {container_name} of {place}"
-    if task not in running:
+    if task not in containers_by_task:
         raise SessionError(f"{place} is not running", fix=see_why)
 
-    cluster, had_choice = connection.cluster, len(app.instances) > 1 or len(chosen_instance.tasks) > 1
+    had_choice = len(app.instances) > 1 or len(chosen_instance.tasks) > 1
+    cluster = connection.cluster  # None if the user has no inventory
     if cluster and not cluster.can(Capability.DOCKER_EXEC) and agent.runs_in_docker(task):
         return ExecTarget(
-            place=place, had_choice=had_choice, open=_make_ssh_opener(cluster, chosen_instance.host, running[task])
+            place=place,
+            had_choice=had_choice,
+            open=_make_ssh_opener(cluster, chosen_instance.host, containers_by_task[task]),
         )
-    return ExecTarget(place=place, had_choice=had_choice, open=partial(TaskSession, agent, running[task]))
+    return ExecTarget(place=place, had_choice=had_choice, open=partial(TaskSession, agent, containers_by_task[task]))
 
 
 def _make_ssh_opener(

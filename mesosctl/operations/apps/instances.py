@@ -33,13 +33,13 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
     options: WaitOptions
 
     def plan(self, connection: ClusterConnection) -> KillPlan:
-        shown = find(connection, self.name)
-        app = specs.state_of(connection.marathon, shown)
+        stored = find(connection, self.name)
+        app = specs.state_of(connection.marathon, stored)
         instance = app.instance(self.instance)
         return KillPlan(
             changes=(SpecChange(id=app.id, kind=ChangeKind.KILL),),
             instance=instance,
-            warnings=_warn_of_kill(shown.spec, instance),
+            warnings=_warn_of_kill(stored.spec, instance),
         )
 
     def apply(self, plan: KillPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:

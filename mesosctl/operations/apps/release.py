@@ -111,7 +111,9 @@ class AppsRelease:
         With `reports_all`, the apps that already work are reported too. `reached` is the state to report.
         """
         unchanged = {change.id: change.after for change in self._plan.select_changes(ChangeKind.NONE)}
-        goal = WaitGoal(unserved=self.tracker.make_lenient_judgement(unchanged).list_blocking_urls)
+        judgement = self.tracker.make_lenient_judgement(unchanged)
+        # The goal is only used to find the apps whose URLs are not served yet.
+        goal = WaitGoal(unserved=judgement.list_blocking_urls)
         always_reported = unchanged.keys() if reports_all else {lost.id for lost in self._lost_fields}
 
         awaited: dict[str, Spec] = {}
@@ -179,7 +181,9 @@ class AppsRelease:
 
     def _roll_back(self, cause: MesosctlError) -> MesosctlError:
         """Roll the release back, and return the error that ends the command."""
-        requests, secrets = self._requests, self._plan.secret_undo.report_as_kept()
+        requests = self._requests
+        # Secrets are not restored, so the user is told which of them keep their new values.
+        secrets = self._plan.secret_undo.report_as_kept()
         try:
             retry_while_unavailable(requests.roll_back)
             self._emit(RollbackBegan(results=dict(requests.results), secrets=secrets))
@@ -189,7 +193,8 @@ class AppsRelease:
             self._emit(RollbackEnded(is_complete=False))
             return make_failed_rollback_error(self._connection, cause, error, [secret.text for secret in secrets])
 
-        is_complete = not {RollbackResult.KEPT, RollbackResult.SUPERSEDED} & set(requests.results.values())
+        skipped_results = {RollbackResult.KEPT, RollbackResult.SUPERSEDED}
+        is_complete = skipped_results.isdisjoint(requests.results.values())
         self._emit(RollbackEnded(is_complete=is_complete, reports=reports))
 
         # Add the current state of each app that should still have instances.
@@ -216,16 +221,18 @@ class AppsRelease:
         """Wait until the rolled-back apps have settled and the new apps are gone. Return reports on the remaining
         apps.
         """
-        results, undoing = self._requests.results, self._requests.undoing
+        results, rollback_deployments = self._requests.results, self._requests.undoing
         reports: tuple[AppReport, ...] = ()
         if remaining := [id for id in results if results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)]:
             judgement = self.tracker.make_lenient_judgement(
                 {change.id: change.before for change in self._plan.released}
             )
-            self.tracker.watch(remaining, undoing, f"roll back {', '.join(remaining)}", WaitGoal(), judgement=judgement)
+            self.tracker.watch(
+                remaining, rollback_deployments, f"roll back {', '.join(remaining)}", WaitGoal(), judgement=judgement
+            )
             reports = self.tracker.make_rollback_reports()
         if destroyed := [id for id in results if results[id] is RollbackResult.DESTROYED]:
-            self.tracker.watch(destroyed, undoing, "", WaitGoal(gone=True))
+            self.tracker.watch(destroyed, rollback_deployments, "", WaitGoal(gone=True))
         return reports
 
     def _explain_kept_release(self, cause: DeploymentError) -> MesosctlError:
@@ -246,7 +253,8 @@ class AppsRelease:
     def _suggest_next_steps(self) -> str:
         """Return advice on how to follow or undo a release that this command leaves in place."""
         snapshot = self.tracker.last
-        if snapshot.steps or not snapshot.apps:
+        may_be_deploying = snapshot.steps or not snapshot.apps
+        if may_be_deploying:
             undo_commands = [f"cancel {deployment.id}" for deployment, _ in self._requests.sent]
         else:
             undo_commands = [f"rollback {change.id}" for change in self._plan.select_changes(ChangeKind.UPDATE)]
