@@ -1,7 +1,7 @@
 """A run: a set of hosts, a connection to each, and the report of what was done there.
 
 Nothing is installed on a host for this. Each piece of work is one POSIX sh *program*, which is generated on the control
-machine, sent over SSH, and run as root. It prints a line for each result. `Run` gathers facts and asks questions.
+machine, sent over SSH, and run as root. It prints a line for each result. `Run` only reads from the hosts.
 `ApplyingRun` can also apply resources, and its method `apply` is where a file on a host changes.
 
     with ApplyingRun(cluster, transport, action="bootstrap", lock=lock, release_locks=True) as run:
@@ -63,7 +63,10 @@ FACTS_STAGE = "facts"
 UNLOCK_TIMEOUT = 60.0
 
 AppWatch = Callable[["Run", Host, Callable[[], None]], HostFailure | None]
-"""Calls a restart that ends tasks of a host, and waits for their apps. Returns what went wrong with those."""
+"""Wraps a restart that kills a host's tasks: it calls the function that restarts, and waits for the apps to recover.
+
+It returns a failure if they do not.
+"""
 
 
 @frozen(kw_only=True)
@@ -79,7 +82,7 @@ class Options:
 
 
 class Run:
-    """Gathers facts from hosts and asks them questions. Leaving its `with` statement closes the connections.
+    """Gathers facts from hosts, and runs other read-only programs. Leaving its `with` statement closes the connections.
 
     `action` is the run's name in the report. With a `lock`, the run locks each host with its first program there. With
     `release_locks`, it also releases those locks when it ends. `listener` is told of the progress.
@@ -201,7 +204,8 @@ class Run:
         lock_holders: dict[str, Holder] = {}
 
         def gather_one(host: Host) -> None:
-            execute, awaited = partial(self._execute, host), partial(self._show_awaited_lock, host)
+            execute = partial(self._execute, host)
+            awaited = partial(self._show_awaited_lock, host)  # called if the program has to wait for another's lock
             try:
                 with self._locking(host, writes=host.name not in unlocked) as lock:
                     self.facts[host.name] = gather(
@@ -355,7 +359,11 @@ class Run:
                 self._lock.warn_of_waiting(host, holder)
 
     def _unlock_hosts(self, lock: ClusterLock) -> None:
-        """Release the locks that no last program has released, such as those of hosts that have failed."""
+        """Release the locks that are left, such as those of hosts that have failed.
+
+        Usually the last program on a host releases its lock. `lock.hosts` has the hosts that may still be locked, and
+        `lock.held` the names of those that certainly are.
+        """
         unreachable: set[str] = set()
 
         def unlock_one(host: Host) -> None:
@@ -385,7 +393,10 @@ class Run:
 
 
 class ApplyingRun(Run):
-    """A run that can also apply resources to its hosts. Operations get one only from a `ClusterWriter`."""
+    """A run that can also apply resources to its hosts. Operations never create one themselves.
+
+    A `ClusterWriter` opens it to write. A `ClusterReader` opens it only for a dry run, and does not hand it out.
+    """
 
     def __init__(
         self,
@@ -508,6 +519,7 @@ class ApplyingRun(Run):
 
         reader = ResultReader(resources, "", mask=self.mask)  # stays empty if the host cannot be reached or locked
         try:
+            # A drift check that precedes a real run renews the lock, although it changes nothing else.
             with self._locking(host, writes=mode.before_writing) as lock:
                 program = HostProgram(
                     host.name, resources, mode, mask=self.mask, step_timeout=timeout, lock=lock, dirty=dirty

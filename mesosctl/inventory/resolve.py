@@ -39,7 +39,7 @@ def resolve_cluster(
 
     `facts` has the hosts that answered, by name. Any other host keeps what earlier runs have learned about it.
 
-    Without `facts`, no step runs, and the cluster has only what earlier runs have learned. That serves commands that
+    Without `facts`, the cluster has only what earlier runs have learned. That is enough for the commands that
     ask no host, such as `render`. An operation also starts that way, to reach its hosts and gather their facts.
 
     With `refresh_only`, only the record, the addresses and the certificates are brought up to date. That is for
@@ -47,8 +47,8 @@ def resolve_cluster(
     run. The other steps would take a half-installed cluster for an old one, or a half-changed ZooKeeper ensemble for
     the final one.
 
-    This contacts no host and writes nothing. Resolving the result again with the same facts changes nothing, except
-    that a certificate which the record does not list yet is issued anew.
+    This contacts no host and writes nothing: new certificates exist only in memory, until a run installs them.
+    Resolving the result again with the same facts gives the same cluster, except that such certificates are made anew.
 
     Raises MesosctlError if the control machine's state folder cannot be read, and RefusedError if no ZooKeeper id is
     left for a new server.

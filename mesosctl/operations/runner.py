@@ -1,8 +1,14 @@
 """Performs an operation: one command's change to a cluster. `perform` lists the phases that every operation has.
 
 The command has read the inventory, and passes an `Operation` (`base.py`), such as `Bootstrap`. The operation decides
-what to do. The runner adds what no operation may leave out: locks, safety checks, the question and the audit log.
-It begins with a *survey*, which gathers each host's *facts*: its packages, services, addresses and so on.
+what to do. The runner adds what no operation may leave out: locks, safety checks, a confirmation and the audit log.
+
+    survey      the first contact with the hosts, which gathers their *facts*: packages, services, addresses and so on
+    program     a sh script that is generated for one host, and run there as root over SSH
+    step        what one stage, such as `packages`, must put in place on the hosts
+    run         takes some hosts through some steps; `bootstrap` usually needs one, and other operations need several
+    change      a run that is planned: each item of `Plan.changes` has the steps and the hosts of one run
+    server      a host with ZooKeeper, a master or Marathon; the servers keep the *cluster record*, a list of members
 
 The operation reaches the cluster through its *context* (`context.py`). Until the plan is confirmed, that is a
 `ClusterReader`, which can gather facts and make dry runs. Only `Operation.apply` gets a `ClusterWriter`, which can also
@@ -108,6 +114,8 @@ def perform(
             return Performed(plan, None)
 
         has_asked = _ask_operator(plan, context, yes=yes)
+
+        # Note which apps work now, so that the operation can be failed if one of them stops working.
         watch_apps = dependents.note_working(afresh=has_asked)
 
         assert lock
@@ -157,6 +165,8 @@ def _prepare_context(
     operation: Operation[P, R], context: ClusterReader, *, shows_preview: bool, defers_downloads: bool
 ) -> ClusterReader:
     """Return the command's context with the operation's settings and an empty survey."""
+    # `accepts` lists the refusals that never concern this operation. `accepts_with` is the command whose --accept a
+    # refusal will recommend.
     return replace(
         context,
         action=operation.action,
@@ -208,17 +218,17 @@ def _survey_hosts(
 ) -> None:
     """Gather the facts of the operation's hosts, and lock them in the same round trip if there is a `lock`.
 
-    The cluster's servers are asked too, without being locked, because they keep the cluster's record.
+    The cluster's servers are asked too, without being locked, because they keep the cluster record.
     """
     cluster = context.cluster
 
     # New secrets, or a choice of defaults, are right only for a new cluster. Any host could show that this is not one.
     creates_secrets = cluster.vault and not authority.has_secrets(cluster)
     may_be_new = creates_secrets or edition_choice.is_undecided(cluster)
-    witnesses = [host for host in cluster.hosts if may_be_new or host.is_server]
+    other_hosts_to_ask = [host for host in cluster.hosts if may_be_new or host.is_server]
 
     lost = operation.list_lost_hosts()
-    context.gather_facts(hosts, [host for host in witnesses if host.name not in lost], lock=lock)
+    context.gather_facts(hosts, [host for host in other_hosts_to_ask if host.name not in lost], lock=lock)
 
 
 def _resolve_cluster(operation: Operation[P, R], context: ClusterReader) -> ClusterReader:
@@ -273,6 +283,7 @@ def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader, *, 
     # Do apps or jobs use something that the plan takes away, such as a secret or the ingress?
     dependents.check()
 
+    # An operation with `tries_proxy` has already tested the proxy in its own `check`.
     if not operation.tries_proxy:
         _test_proxy(plan)
     return dependents
@@ -289,7 +300,7 @@ def _test_proxy(plan: Plan) -> None:
 def _show_plan(
     operation: Operation[P, R], plan: P, context: ClusterReader, dependents: Dependents, show: Callable[[P], None]
 ) -> P:
-    """Add the dry run to the plan, and show it together with everything that it gives up. Returns that plan."""
+    """Add the dry run to the plan, and show it with a warning for each accepted danger. Returns that plan."""
     if plan.pending:
         _announce_members(operation, plan, context)
         plan = operation.preview(plan, context)
@@ -303,6 +314,7 @@ def _show_plan(
 
 
 def _finish_without_changes(plan: Plan, context: ClusterReader, change_log: ChangeLog, *, dry_run: bool) -> None:
+    """End a dry run, or an operation that has found nothing to do."""
     if not dry_run:
         cache.store_learned(context.cluster)
     if plan.report:
@@ -324,7 +336,8 @@ def _ask_operator(plan: Plan, context: ClusterReader, *, yes: bool) -> bool:
 
 def _apply_plan(operation: Operation[P, R], plan: P, context: ClusterWriter) -> R:
     """Carry out the plan. Each of its runs passes the safety checks again, with the facts that hold by then."""
-    # From here on, an id of --accept covers no other hosts or apps than those that the plan has shown for it.
+    # The operator has accepted a refusal for the hosts and apps that the plan named. If the same refusal now arises for
+    # another host or app, it must stop the operation.
     context = replace(context, accepted=context.accepted.as_announced())
 
     try:
@@ -378,6 +391,7 @@ def _unlock_hosts(context: ClusterReader, lock: ClusterLock) -> None:
     if not lock.hosts:
         return
 
+    # Closing a run with `release_locks` is what unlocks its hosts, so this run does nothing else.
     shared_transport = context.survey.open_transport
     run = Run(
         context.cluster,
@@ -420,6 +434,7 @@ def _note_new_certificates(plan: Plan) -> None:
         if not change.configures:
             continue
         for host in change.context.limit.hosts:
+            # Forget what a connection to the host's address has seen of the old certificate.
             certificate_ends.record_expiries(host.address, ())
             certificate_ends.record_expiries(
                 host.name, certificate_expiry.list_declared_expiries(change.context.cluster, host)

@@ -2,7 +2,8 @@
 
 A *stage* is a group of components that must be in place on all hosts before the next stage begins. `tasks.STAGES` lists
 them, from SSH access through packages and configuration files to each service. A *step* is a stage together with a pure
-function that returns a host's *resources* for it: the files, packages and services that the host must have.
+function that returns a host's *resources* for it: the files, packages and services that the host must have. A
+*component* is one part of the stack or one setting of the hosts, such as ZooKeeper or the proxy.
 
 `ClusterWriter.apply_steps` and `ClusterReader.dry_run_steps` both open a run (`engine/run.py`) and call `run_steps`.
 They differ only in `Mode.write`, so a dry run computes the same resources and passes the same checks as a real run.
@@ -74,7 +75,8 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
         cluster, facts = check_and_prepare(run, steps, mode, inputs)
 
         # The servers keep a record of the cluster's members and settings. Its next revision is stored before any other
-        # change, because other control machines that do not learn of this run would undo it.
+        # change. If this run is interrupted, a colleague with an older inventory then still learns of it, and does not
+        # undo it by accident.
         cluster = record.store_next_revision(run, cluster, facts, _list_installed_components(steps, mode), mode)
 
         if inputs.bundle and not mode.revert:
@@ -109,7 +111,8 @@ def check_and_prepare(
         other_servers = [host for host in run.cluster.hosts if host.is_server and host.name in outside_run]
 
     # `check_run` selects the checks that protect these steps, and gathers new facts if the survey has expired.
-    # Otherwise it may reuse its earlier verdict, unless that has not seen the tarballs that were downloaded just now.
+    # It reuses an earlier result for the same facts. That result is outdated if tarballs were downloaded just now,
+    # because the checks look into them.
     has_new_tarballs = mode.write and inputs.defers_downloads
     survey.verdict = gate.check_run(
         run,
@@ -123,7 +126,7 @@ def check_and_prepare(
 
     # Add the SSH keys, secrets and software that the components need. A run that writes stores new keys and secrets on
     # this machine before any host gets them.
-    checked = survey.verdict.survey
+    checked = survey.verdict.survey  # the cluster and the facts that have passed the checks
     cluster = prepare_cluster_for_run(checked, components, store=mode.write, makes_ssh_keys=inputs.makes_ssh_keys)
     return cluster, checked.all_facts
 
@@ -153,7 +156,7 @@ def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cl
     active_hooks = [hook(run, steps, mode) for hook in hooks.HOOKS]
 
     # In a running cluster, new services are started at once. Otherwise that is left to `start-cluster`. This is decided
-    # before any change: a single master exits when ZooKeeper restarts for long, so later facts may miss it.
+    # before any change: a lone master exits while ZooKeeper is down, so later the cluster might look stopped.
     is_running = any(MASTER in facts.running for facts in run.facts.values())
     steps = [
         replace(step, resources=partial(_resources_for_host, step, start_new_services=is_running)) for step in steps
@@ -166,11 +169,11 @@ def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cl
     for position, step in enumerate(steps):
         for hook in active_hooks:
             prepared = hook.before(step.stage, cluster)
-            if not prepared:
+            if not prepared:  # the hook could not do its work, so the remaining stages are not safe
                 return
             cluster = prepared
 
-        # With a single step, a drift check would save no program.
+        # A single step needs no drift check, because its own program makes the same comparison.
         hosts = drift.find_hosts_to_change(position, cluster) if len(steps) > 1 else run.alive
         is_last = step is steps[-1] and not any(hook.has_work_after for hook in active_hooks)
         if hosts:

@@ -1,8 +1,12 @@
 """`mesosctl bootstrap`: brings the selected hosts to the state that the inventory declares.
 
-The command (`cli/setup/bootstrap.py`) reads the inventory, and passes a `Bootstrap` to `runner.perform`. The runner
-locks the hosts, gathers their facts and resolves the cluster. It then calls `plan`, `check` and `preview`, asks the
-operator, and calls `apply`. `mesosctl plan` is the same operation as a dry run, which ends before the question.
+The command (`cli/setup/bootstrap.py`) reads the inventory, has the operator confirm unknown host keys, and passes a
+`Bootstrap` to `runner.perform`. The runner locks the hosts, gathers their facts and resolves the cluster. It then calls
+the methods `plan`, `check` and `preview`, asks the operator "Make these changes?", and calls `apply`. `mesosctl plan`
+is the same operation as a dry run: it ends after the preview.
+
+Each method gets a *context*, which holds the cluster, the hosts' facts and the command's options. `refuse` raises
+RefusedError for the problems that the operator has not overridden with `--accept`, and returns if there are none.
 
 Read on in `operations/runner.py`, `inventory/resolve.py`, `operations/workflow.py` and `engine/run.py`.
 """
@@ -46,15 +50,21 @@ class BootstrapPlan(Plan):
 
 @dataclass
 class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
-    """Applies all stages to all hosts, or those that `--limit` selects. Only what differs is changed."""
+    """Applies all stages to all hosts, or those that `--limit` selects. Only what differs is changed.
+
+    The outcome is always an `Upgraded`, because any run may turn out to install a new version. If it does not, only the
+    outcome's report is filled in.
+    """
 
     action: str = "bootstrap"
     use_canary: bool = True
     """Whether a new version of Mesos or ZooKeeper is tried on a canary before the other hosts get it."""
     preflight: bool = False
-    """Whether new hosts must pass the preflight checks, those of `mesosctl check`."""
+    """Whether new hosts must pass the preflight checks, those of `mesosctl check`. `--yes` turns this off."""
     may_shrink = True
+    """The inventory may have lost all hosts but one server, without being taken for that of another cluster."""
     shows_left_out = True
+    """The operator is told of default settings that this cluster cannot have."""
 
     def plan(self, context: ClusterReader) -> BootstrapPlan:
         """Return a plan with one step for each stage. Only its dry run will show what those steps change."""
@@ -98,7 +108,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             refuse(edition.check_before_upgrade(context.cluster, context.facts), context.accepted)
             return replace(tried, upgrade=new_version)
 
-        # A dry run that nobody asked for is not shown, and does not replace the real run.
+        # With --yes, this dry run served only to detect an upgrade. It is dropped, so that nothing is shown, and the
+        # steps are applied even if it found no difference.
         return tried if context.shows_preview or tried.report.interrupted else plan
 
     def apply(self, plan: BootstrapPlan, context: ClusterWriter) -> canary.Upgraded:
@@ -126,12 +137,13 @@ def _apply_as_upgrade(plan: BootstrapPlan, context: ClusterWriter) -> canary.Upg
     """Apply the steps to the canaries first, and keep the previous version for `mesosctl rollback`."""
     if not plan.upgrade:
         # An interrupted run has begun this upgrade, and has already kept the previous version.
-        return canary.roll_out(context, {}, (), plan.steps, implicit=True)
+        return canary.roll_out(context, before={}, canaries=(), steps=plan.steps, implicit=True)
 
     if plan.upgrade.finalizes_earlier:
         canary.finalize_earlier(context)
 
-    steps = [upgrade.keep_step({}), *plan.steps]
+    # The first step copies the files that a rollback needs. `bootstrap` changes the version of no OS package.
+    steps = [upgrade.keep_step(versions={}), *plan.steps]
     return canary.roll_out(context, plan.upgrade.before, plan.upgrade.canaries, steps, implicit=True)
 
 
@@ -175,7 +187,7 @@ def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
     if not (refusals and is_limited):
         return
 
-    # With an offline bundle, only a dry run knows whether the hosts have its runtime.
+    # `context.source` is an offline bundle. With one, only a dry run knows whether the hosts have its runtime.
     if not context.source and implicit.is_possible(context.on(*context.cluster.hosts)):
         refuse(refusals, context.accepted)
 
@@ -198,13 +210,16 @@ def describe_exposure(context: ClusterReader) -> str:
 
 
 def _find_loss_to_announce(context: ClusterReader) -> Problem | None:
-    """Return a loss of ZooKeeper's data, unless it is one that `check` refuses until the operator accepts it."""
+    """Return the problem to warn of if ZooKeeper's servers were reinstalled, and so have lost their data.
+
+    Returns None if the method `check` will refuse the run for that loss, because the refusal already describes it.
+    """
     loss = disasters.detect_reinstalled_servers(context.cluster, context.facts)
     return loss if loss and not disasters.detect_lost_data(context.cluster, context.facts) else None
 
 
 def _announce_side_effects(plan: BootstrapPlan, context: ClusterReader) -> None:
-    """Print what the operator should know before the question, and what no dry run shows."""
+    """Print what the operator should know before confirming the plan, and what no dry run shows."""
     cluster, events = context.cluster, context.events
 
     if masters := _find_masters_lacking_logins(context):
