@@ -75,13 +75,13 @@ def send_test(run: Run, hosts: list[Host]) -> list[AlertDelivery]:
     """
     results: dict[str, list[AlertDelivery]] = {}
 
-    def test_host(host: Host) -> None:
+    def send_from_host(host: Host) -> None:
         results[host.name] = [
             AlertDelivery(host.name, alertmanager.INTEGRATIONS[integration], not error, run.mask(error))
             for integration, error in _test_delivery(run, host).items()
         ]
 
-    run.on_hosts("alert test", hosts, test_host)
+    run.on_hosts("alert test", hosts, send_from_host)
     return [delivery for host in hosts for delivery in results.get(host.name, ())]
 
 
