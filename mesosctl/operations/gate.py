@@ -102,6 +102,8 @@ def check_run(
 def _gather_extra_facts(run: Run, checks: Sequence[SafetyCheck]) -> None:
     """Gather the facts that cost a further round trip, if any of the checks needs them."""
     needs = {extra for check in checks for extra in check.needs}
+    assert needs <= {Extra.PACKAGES, Extra.OCCUPANTS}, "only the preflight checks gather the other groups of facts"
+
     if Extra.PACKAGES in needs:
         run.gather_extra(Extra.PACKAGES, package_removals.add_package_facts)
     if Extra.OCCUPANTS in needs:
