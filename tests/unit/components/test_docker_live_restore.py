@@ -83,9 +83,10 @@ class Host:
 
     def run(self, commands, *, arguments=()):
         """The shell stands for the daemon's process, so `arguments` are on that one's command line."""
+        live_restore = containers.read_script("live_restore.sh").replace("/run/systemd/system", ".")
         script = f"""
             S=$PWD/state service=docker docker=$PWD/docker config=$PWD/daemon.json PATH=$PWD:$PATH
-            {restart.read_restart_script()}{containers.read_script("live_restore.sh").replace("/run/systemd/system", ".")}
+            {restart.read_restart_script()}{live_restore}
             place() {{ mv -f "$1" "$2"; }}
             label() {{ :; }}
             daemon_pid() {{ echo $$; }}
