@@ -1,8 +1,9 @@
 """Creates and checks the X.509 certificates of a cluster with `secure: true`.
 
 It makes the cluster's certificate authority (CA), the hosts' certificates, and Marathon's PKCS #12 keystores. An
-`Identity` is a certificate with its private key, both as PEM. A `Certified` adds the names and the expiry time of a
-host's certificate. This module stores nothing; `vault.py` does.
+`Identity` is a certificate with its private key, both as PEM. A `Certified` is a host's `Identity` together with the
+certificate's names and expiry time, and a keystore that the caller may add later. This module stores nothing;
+`vault.py` does.
 """
 
 from __future__ import annotations

@@ -1,9 +1,13 @@
 """Adopts the certificates that are already installed on a secured cluster's hosts.
 
-The "vault" is this control machine's copy of the cluster's certificates and passwords. Another operator's machine may
-have issued or renewed a host's certificate, so the files that a host holds (`Held`) are verified and then take
-precedence over the vault. In `Vault.hosts`, each certificate is stored under a "holder": the host's name for a server,
-`agent@HOST` for a host that is only an agent, and `ingress@HOST` for a host's ingress.
+The "vault" is the copy of the cluster's certificates and passwords on the machine that runs mesosctl. Another
+operator's machine may have issued or renewed a host's certificate, so the files that a host holds (`Held`) are verified
+and then take precedence over the vault.
+
+An `Identity` is a certificate with its private key. A `Certified` adds its names, its expiry time (`until`) and
+Marathon's keystore. In `Vault.hosts`, each `Certified` is stored under a "holder": the host's name for a server (a host
+with ZooKeeper, a master or Marathon), `agent@HOST` for a host that is only an agent, and `ingress@HOST` for a host's
+ingress proxy. `agent_principal` and `ingress_principal` return the last two.
 """
 
 from __future__ import annotations
@@ -17,9 +21,9 @@ from mesosctl.security import certificates
 
 
 def adopt_held_certificates(vault: Vault, held: Mapping[str, Held]) -> Vault:
-    """Return the vault with the valid certificates that the hosts hold in place of those that it had for them.
+    """Return the vault, with each host's stored certificate replaced by a valid one that is installed on the host.
 
-    `held` maps each host's name to its files. Revoked certificates are dropped, wherever they come from.
+    `held` maps each host's name to its files. Revoked certificates are dropped, whether they are stored or installed.
     """
     revoked = {entry for revocation in vault.revoked for entry in revocation.certificates}
     hosts = {
@@ -72,16 +76,18 @@ def _is_in_vault(vault: Vault, holder: str, identity: Identity) -> bool:
 
 
 def _verify_certificate(vault: Vault, host: str, identity: Identity) -> Certified | None:
-    """Return the certificate if one of the cluster's current CAs has issued it for this host, and otherwise None.
+    """Return the certificate if an accepted CA has issued it for this host, and otherwise None.
 
-    During a CA rotation, certificates from the previous CA are rejected so that they get replaced. If this machine
-    lacks the key of the CA in use, it cannot replace them, and so it accepts every CA that the cluster trusts.
+    While one CA replaces another, the vault has a "generation" for each, and the first generation is in use. The CA in
+    use and the newest CA are accepted. A certificate from a CA that is no longer in use is rejected, so that it gets
+    replaced. But if this machine lacks the key of the CA in use, it cannot issue a replacement, and so it accepts every
+    CA that the cluster trusts.
     """
     in_use = vault.generations[0].authority
     issuers = in_use.certificate + vault.newest.authority.certificate if in_use.key else vault.trusted
     certified = certificates.adopt_certificate(identity, issuers)
 
-    # A cloned machine has the certificate of the original, so check the name too.
+    # A cloned machine has the certificate of the original, so check the subject too, which is the first name.
     return certified if certified and certificates.same_names(certified.names[:1], (host,)) else None
 
 

@@ -21,13 +21,15 @@ MESOS_ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     """Return the cluster with the TLS and authentication settings that follow from the vault's secrets.
 
-    Secrets from a vault that was applied earlier are replaced. Marathon's settings stay as they are while a running
-    open cluster is being secured (`cluster.moving`).
+    Secrets from a vault that was applied earlier are replaced. `cluster.moving` means that a cluster which has run
+    without TLS and passwords is just being secured. Marathon's settings stay as they are during that time.
     """
+    # A `Secret` has a reference to where it comes from, and its value. All secrets of the vault refer to its file.
     source = f"file:{ClusterState(cluster.state_dir).secrets}"
     cluster = _remove_vault_settings(cluster, source)
 
     generated_credentials = {name: Secret(source, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)}
+    # With `operators="all"`, people and their tools must authenticate for every request, also for one that only reads.
     declared_authentication = cluster.mesos.authentication or Authentication(
         credentials=MappingProxyType({}), operators="all"
     )
@@ -38,7 +40,8 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
         marathon=declared_authentication.marathon or MARATHON,
     )
 
-    # During a rotation, ZooKeeper has a password for each generation of secrets. The first one is in use.
+    # While the secrets are being rotated, the vault has an old and a new "generation" of them, each with a password for
+    # ZooKeeper. The first generation is in use.
     passwords = dict.fromkeys(generation.zookeeper for generation in vault.generations)
     login, *other_logins = (Credentials(ZOOKEEPER_USER, Secret(source, password)) for password in passwords)
     zookeeper = cluster.zookeeper
@@ -67,8 +70,8 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
 def _remove_vault_settings(cluster: AnyCluster, source: str) -> AnyCluster:
     """Return the cluster without the credentials, certificates and flags that `apply_vault` has added before.
 
-    They would otherwise be taken for settings of the inventory, which take precedence. A secret from the vault is
-    recognised by `source`, its reference to the vault's file.
+    They would otherwise be mistaken for settings of the inventory, which take precedence. A secret comes from the vault
+    if its reference is `source`, the vault's file.
     """
     authentication, zookeeper = cluster.mesos.authentication, cluster.zookeeper
     if not (cluster.vault and authentication):

@@ -6,8 +6,16 @@ A "generation" is a certificate authority (CA) with a set of passwords. The firs
 accepted. A rotation has three steps: it adds a new generation, moves it to the front, and removes the old one. The
 hosts are updated after each step, so that any two programs can authenticate each other at all times.
 
-A "holder" is the key of a certificate in `Vault.hosts`: the host's name for a server, `agent@HOST` for a host that is
-only an agent, and `ingress@HOST` for a host's ingress.
+Other words used here:
+
+- A "server" is a host with ZooKeeper, a master or Marathon. It gets secrets that are valid in the whole cluster.
+- A "holder" is the name under which a certificate is stored in `Vault.hosts`: the host's name for a server,
+  `agent@HOST` for a host that is only an agent, and `ingress@HOST` for a host's ingress proxy. `agent_principal` and
+  `ingress_principal` return the last two.
+- An `Identity` is a certificate with its private key. A `Certified` adds its names, its expiry time (`until`) and
+  Marathon's keystore.
+- `Vault.issued` lists the fingerprint and holder of the certificates that have been issued, so that they can be revoked
+  even by a control machine that never had them in `Vault.hosts`.
 """
 
 from __future__ import annotations
@@ -49,7 +57,6 @@ PASSWORD_BYTES = 24
 RENEW_BEFORE_EXPIRY = timedelta(days=400)
 """A certificate is renewed as soon as its remaining lifetime is shorter than this."""
 SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON})
-"""The roles whose programs need a certificate. The agent is one of them."""
 
 
 def read(state: ClusterState) -> Vault | None:
@@ -111,7 +118,9 @@ def _parse_certified(stored: Mapping[str, Any]) -> Certified:
 def format_for_masters(vault: Vault) -> str:
     """Return the copy of the vault that the masters keep, as one line of JSON that `parse` can read.
 
-    It has the passwords and the CAs' certificates, but no private keys and nothing about individual hosts.
+    It has the passwords and the CAs' certificates, but no private keys and nothing about individual hosts. A
+    generation's seed, from which the agents' passwords are derived, normally follows from the CA's key. As that key is
+    left out, the seed is stored with the passwords.
     """
     generations = tuple(
         replace(
@@ -129,7 +138,6 @@ class NeededCertificate(NamedTuple):
 
     host: Host
     holder: str
-    """The certificate's key in `Vault.hosts`."""
     names: tuple[str, ...]
 
     @property
@@ -138,7 +146,9 @@ class NeededCertificate(NamedTuple):
 
     @property
     def is_installed(self) -> bool:
-        """Whether the certificate goes onto the host. It does not if it is for an ingress that the host cannot run."""
+        """Whether the certificate goes onto the host. That is false only for the ingress of a host that cannot run
+        one.
+        """
         return self.holder != ingress_principal(self.host.name) or self.host.has(Role.INGRESS)
 
     def is_met_by(self, certified: Certified | None, until: datetime) -> bool:
@@ -163,12 +173,13 @@ def list_needed_certificates(cluster: DeclaredCluster, domains: tuple[str, ...])
             yield make_need(host, host.name, "localhost", "127.0.0.1", *web_ui_names)
 
     for host in cluster.hosts:
+        # `left_out` has the default roles that the host's operating system does not support.
         if Role.INGRESS in host.roles | host.left_out:
             yield make_need(host, ingress_principal(host.name), *domains)
 
 
 def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: tuple[str, ...] = ()) -> Vault:
-    """Return the vault with a new certificate for each host whose own is missing, has wrong names or expires soon.
+    """Return the vault with a new certificate wherever the present one is missing, has wrong names or expires soon.
 
     If `vault` is None, a CA and passwords are generated first. Certificates are issued only if this machine has the
     CA's key. The certificates of hosts that have left the cluster are revoked. `domains` are the domain names that the
@@ -194,9 +205,10 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
 
 
 def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
-    """Return the vault in which renamed hosts keep their certificates. `names` maps each old name to the new one.
+    """Return the vault with the issued certificates of renamed hosts recorded under their new names.
 
-    Otherwise the old name would count as a host that has left, and the certificate in use would be revoked.
+    `names` maps each old name to the new one. Without this, the old name would count as a host that has left, and the
+    certificate in use would be revoked.
     """
     kinds = (str, agent_principal, ingress_principal)
     holders = {holder_of(old): holder_of(new) for old, new in names.items() for holder_of in kinds}
@@ -217,9 +229,10 @@ def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
 
 
 def make_revocation(vault: Vault, host: str) -> Revocation:
-    """Return the revocation for a host that leaves the cluster.
+    """Return the revocation for a host that leaves the cluster. `host` may also be the holder `ingress@HOST`.
 
-    It lists all certificates that the host may have, and records whether the host knew the servers' secrets.
+    The revocation lists all certificates that the host may have. If the host knew the servers' secrets, `exposed` is
+    the creation time of the newest generation that it may have known. Otherwise it is 0.
     """
     holders = (host, agent_principal(host))
     fingerprints = [fingerprint(vault.hosts[name].identity.certificate) for name in holders if name in vault.hosts]
@@ -259,6 +272,7 @@ def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) 
     certified = _renew_if_due(vault, need, now)
     if not certified:
         return former
+
     if need.is_for_server and need.host.has(Role.MARATHON) and not certified.keystore:
         certified = replace(
             certified, keystore=certificates.create_keystore(certified.identity, vault.trusted, vault.keystore)
@@ -367,7 +381,7 @@ def store_vault(cluster: DeclaredCluster) -> None:
 def write(state: ClusterState, vault: Vault) -> None:
     """Write the vault, and next to it two files for people: the CA certificates, and the operator's password.
 
-    The caller must be inside `state_folder(state)`, which locks the folder. Raises OSError.
+    The caller must be inside `lock_state_folder(state)`. Raises OSError.
     """
     for path, content in render_vault_files(state, vault).items():
         write_private(path, content)

@@ -3,6 +3,9 @@
 The vault holds the certificates and passwords of a secured cluster. A "generation" is a certificate authority (CA) with
 a set of passwords, and a rotation replaces one generation by the next in three steps. Two copies may be at different
 steps, and each may know certificates or CA keys that the other lacks.
+
+`Vault.trusted` is the PEM text of the generations' CAs, with the one in use first. Every step changes it, so two copies
+are at the same step if it is equal. `Vault.retired` has the fingerprints of the CAs that rotations have dropped.
 """
 
 from __future__ import annotations
@@ -41,6 +44,7 @@ def merge_vaults(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
     if _descends_from(theirs, ours) or may_replace:
         return _fill_in_ca_keys(ours, theirs)
 
+    # `made` is the date and time at which a CA was created.
     here, there = (parse_authorities(vault.newest.authority.certificate)[0].made for vault in (ours, theirs))
     raise RefusedError(
         f"this machine and the file have different certificate authorities, made on {here} and {there} UTC, and "
@@ -66,7 +70,7 @@ def _collect_ca_fingerprints(vault: Vault) -> set[str]:
 
 
 def _fill_in_ca_keys(other: Vault, vault: Vault) -> Vault:
-    """Return `vault` with the private CA keys that it lacks taken from `other`.
+    """Return `vault`, completed with the private CA keys that only `donor` has.
 
     An export from any step of a rotation can thus supply the keys of the CAs that are still valid.
     """

@@ -44,9 +44,10 @@ class KeyOptions(TypedDict, total=False):
     name: str
     """The name of the key, if the field cannot have it because it is a keyword of Python."""
     key_default: Any
-    """The default that the inventory documents, if the loader computes the field's value from it.
+    """The default that the inventory's documentation shows, where that is not the field's default.
 
-    It is a word such as `auto`, `REQUIRED`, or None for a key that may be left out or be `null`.
+    Give it if the loader of the inventory computes the field's value. It is one of three things: a word such as `auto`;
+    `REQUIRED`; or None, for a key that may be left out or be `null`.
     """
 
 

@@ -69,7 +69,7 @@ KINDS: Mapping[str, ScalarKind] = {
     "rate": Text("a rate such as 1/10mins", rf"[0-9]+/{_DURATION}"),
     "percentage": Text("a percentage such as 95%", r"[0-9]+(\.[0-9]+)?%"),
 }
-"""The validator for each type name in the catalogues."""
+"""The validator for each type name in the catalogues. A validator is called a "kind", and raises `Wrong`."""
 DURATION = KINDS["duration"]
 SIZE = KINDS["size"]
 
@@ -100,7 +100,7 @@ ISOLATORS = frozenset(
 
 
 CLUSTERD_FLAGS = {"cleanup_log_files": "integer", "http_cors_allowed_origins": ""}
-"""The flags that Clusterd adds to both programs, with the kinds of their values."""
+"""The flags that Clusterd adds to master and agent, each with the name of its type. That is "" for free text."""
 
 
 @cache
@@ -150,7 +150,8 @@ def _read_catalogue(program: str) -> Mapping[str, str]:
 class FlagValue(Free):
     """Reads the value of a flag of `master` or `agent`, and checks it against the flag's type.
 
-    The flag's name is the last part of the key's path.
+    The base class `Free` accepts any text, and returns `INVALID` once it has reported an error. The flag's name is the
+    last part of the key's path.
     """
 
     def __init__(self, program: str) -> None:

@@ -1,7 +1,8 @@
 """Validates the names in an inventory's free-form mappings of flags, for Mesos, Marathon and ZooKeeper.
 
 Some flags are *owned*: another key of the inventory sets them, so they are refused here. The tables `OWNED_…` map each
-such flag to the key that the error message recommends instead.
+such flag to the key that the error message recommends instead. A name is refused by raising
+`Wrong(message, suggestion, expected)`.
 
 Mesos silently ignores an unknown `MESOS_*` variable, so a misspelled name must be found here. The files
 `mesos-master-flags.txt` and `mesos-agent-flags.txt` list all flags of Apache Mesos from 1.11 to its main branch,

@@ -1,8 +1,13 @@
 """Parsers for the formats of values in an inventory: names, addresses, paths, URLs, host keys and Mesos resources.
 
-Each `parse_…` function returns the value, normalised if there is more than one way to write it, or raises `Wrong`. The
-constants at the end of the module wrap these functions as *kinds* (see `kinds.py`), which `mesosctl.model` uses to
-declare the type of each key.
+Each `parse_…` function returns the value, normalised if there is more than one way to write it. For invalid text it
+raises `Wrong(message, suggestion, expected)`. All three are optional: a bare `Wrong` makes the report say what the key
+expects.
+
+The classes, and the constants at the end of the module, are *kinds*: the types of values with which `mesosctl.model`
+declares each key (see `kinds.py`). `Text(expected, pattern, parse)` makes a kind of a description, a regular expression
+and a `parse_…` function. A kind's `read` gets a YAML node, whose `mark` is its line and column. It returns the value,
+or reports an error to the reader and returns `INVALID`.
 """
 
 from __future__ import annotations
@@ -158,7 +163,7 @@ def parse_host_key(text: str) -> str:
 
 
 def parse_jump(text: str) -> str:
-    """Parse `[user@]host[:port]`, or several of these separated by commas."""
+    """Parse an SSH jump host, `[user@]host[:port]`, or several of these separated by commas."""
     for hop in text.split(","):
         match = re.fullmatch(r"(?:[^@\s:/]+@)?(\[[^\]]+\]|[^@:\s/]+)(?::([0-9]{1,5}))?", hop.strip())
         if not match or not 1 <= int(match[2] or 22) <= 65535:
@@ -188,8 +193,12 @@ def parse_http_url(text: str) -> str:
 
 
 def parse_mirror(text: str) -> str:
-    """Parse the URL of a registry mirror. A path is refused, because older versions of Docker do not start with one."""
+    """Parse the URL of a registry mirror.
+
+    A path is refused, because older versions of Docker do not start if a mirror's URL has a path.
+    """
     address = parse_http_url(text)
+    # The scheme, host and port: everything before the third slash.
     server = "/".join(address.split("/")[:3])
     if address != server:
         raise Wrong("the address of a mirror cannot have a path", server)
@@ -283,7 +292,8 @@ def _split_credentials(text: str | None) -> tuple[str | None, str | None]:
 class _File(ScalarKind):
     """Base of the kinds whose text is the path of a file on the machine that runs mesosctl.
 
-    A relative path starts at the inventory's folder.
+    A relative path starts at the inventory's folder. `register_file` resolves it, and records it among the files that a
+    copy of the inventory needs.
     """
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:

@@ -2,7 +2,7 @@
 
 The inventory's lists of hosts consist of such entries, and so do the arguments of `mesosctl init`. An entry for
 ZooKeeper may also be a part of a zk:// URL, or have the two ports of a server line in zoo.cfg. `host_range.py` expands
-a word that stands for several hosts.
+a word that stands for several hosts. Invalid text raises `Wrong(message, suggestion, expected)`.
 """
 
 from __future__ import annotations
