@@ -53,7 +53,7 @@ def create_ca(cluster: str, now: datetime) -> Identity:
         .add_extension(usage, critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
     )
-    return _sign_certificate(builder, key, key)
+    return _sign_certificate(builder, key, signing_key=key)
 
 
 def issue_certificate(ca: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True) -> Certified:
@@ -77,7 +77,8 @@ def issue_certificate(ca: Identity, names: tuple[str, ...], now: datetime, *, as
         .add_extension(x509.ExtendedKeyUsage(usage), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier), critical=False)
     )
-    return Certified(_sign_certificate(builder, key, _load_private_key(ca)), "", names, (now + VALID).timestamp())
+    identity = _sign_certificate(builder, key, signing_key=_load_private_key(ca))
+    return Certified(identity, keystore="", names=names, until=(now + VALID).timestamp())
 
 
 def adopt_certificate(identity: Identity, authorities: str) -> Certified | None:
@@ -97,16 +98,20 @@ def adopt_certificate(identity: Identity, authorities: str) -> Certified | None:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm, x509.ExtensionNotFound):
         return None
+
     return Certified(
-        identity, "", tuple(str(name.value) for name in names), certificate.not_valid_after_utc.timestamp()
+        identity,
+        keystore="",
+        names=tuple(str(name.value) for name in names),
+        until=certificate.not_valid_after_utc.timestamp(),
     )
 
 
 def same_names(names: tuple[str, ...], other_names: tuple[str, ...]) -> bool:
     """Return whether two lists have the same names in the same order. All spellings of an IPv6 address are equal."""
-    return names == other_names or list(map(_make_alternative_name, names)) == list(
-        map(_make_alternative_name, other_names)
-    )
+    if names == other_names:
+        return True
+    return list(map(_make_alternative_name, names)) == list(map(_make_alternative_name, other_names))
 
 
 def identifies_clients(certificate: str) -> bool:
@@ -145,8 +150,9 @@ def is_keystore_of(stored_keystore: str, identity: Identity, authorities: str, p
         )
     except ValueError:
         return False
-    expected = x509.load_pem_x509_certificates((identity.certificate + authorities).encode())
-    return key is not None and certificate == expected[0] and set(trusted) == set(expected[1:])
+
+    expected_certificate, *expected_cas = x509.load_pem_x509_certificates((identity.certificate + authorities).encode())
+    return key is not None and certificate == expected_certificate and set(trusted) == set(expected_cas)
 
 
 def _generate_key() -> EllipticCurvePrivateKey:
@@ -184,7 +190,7 @@ def _make_alternative_name(name: str) -> x509.GeneralName:
 
 
 def _start_certificate(
-    subject: x509.Name, issuer: x509.Name, key: EllipticCurvePrivateKey, now: datetime, valid: timedelta
+    subject: x509.Name, issuer: x509.Name, key: EllipticCurvePrivateKey, now: datetime, lifetime: timedelta
 ) -> x509.CertificateBuilder:
     """Return a builder with the fields that all our certificates have. The caller adds the extensions."""
     from cryptography import x509
@@ -196,7 +202,7 @@ def _start_certificate(
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
         .not_valid_before(now.astimezone(UTC) - CLOCKS_DIFFER)
-        .not_valid_after(now.astimezone(UTC) + valid)
+        .not_valid_after(now.astimezone(UTC) + lifetime)
     )
 
 

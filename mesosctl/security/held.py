@@ -40,8 +40,9 @@ def adopt_held_certificates(vault: Vault, held: Mapping[str, Held]) -> Vault:
 
 def parse_identity(pem: str) -> Identity:
     """Return the first certificate and the first private key in a PEM text. A missing one is ""."""
-    certificate, key = (next(iter(find_pem_blocks(pem, kind)), "") for kind in ("CERTIFICATE", "PRIVATE KEY"))
-    return Identity(certificate, key)
+    certificate_blocks = find_pem_blocks(pem, "CERTIFICATE")
+    key_blocks = find_pem_blocks(pem, "PRIVATE KEY")
+    return Identity(certificate_blocks[0] if certificate_blocks else "", key_blocks[0] if key_blocks else "")
 
 
 def find_pem_blocks(pem: str, kind: str) -> list[str]:
@@ -56,11 +57,14 @@ def _find_valid_certificates(vault: Vault, host: str, files: Held) -> Iterator[t
     is also valid for TLS clients is a server's, and any other is an agent's. The ingress's certificate is yielded only
     if it is new to the vault.
     """
+    # `files.own` has a PEM text for each of the host's services. They are equal unless a renewal was interrupted.
     for identity in dict.fromkeys(map(parse_identity, files.own)):
         if known_holders := [name for name in (host, agent_principal(host)) if _is_in_vault(vault, name, identity)]:
             yield known_holders[0], vault.hosts[known_holders[0]]
         elif certified := _verify_certificate(vault, host, identity):
-            yield (host if certificates.identifies_clients(identity.certificate) else agent_principal(host)), certified
+            is_for_server = certificates.identifies_clients(identity.certificate)
+            holder = host if is_for_server else agent_principal(host)
+            yield holder, certified
 
     identity, holder = parse_identity(files.ingress), ingress_principal(host)
     if (
@@ -83,8 +87,8 @@ def _verify_certificate(vault: Vault, host: str, identity: Identity) -> Certifie
     replaced. But if this machine lacks the key of the CA in use, it cannot issue a replacement, and so it accepts every
     CA that the cluster trusts.
     """
-    in_use = vault.generations[0].authority
-    issuers = in_use.certificate + vault.newest.authority.certificate if in_use.key else vault.trusted
+    ca_in_use = vault.generations[0].authority
+    issuers = ca_in_use.certificate + vault.newest.authority.certificate if ca_in_use.key else vault.trusted
     certified = certificates.adopt_certificate(identity, issuers)
 
     # A cloned machine has the certificate of the original, so check the subject too, which is the first name.
@@ -98,5 +102,5 @@ def _adopt_keystore(vault: Vault, certified: Certified, keystore: str) -> Certif
     """
     if keystore in ("", certified.keystore):
         return certified
-    fits = certificates.is_keystore_of(keystore, certified.identity, vault.trusted, vault.keystore)
+    fits = certificates.is_keystore_of(keystore, certified.identity, vault.trusted, password=vault.keystore)
     return replace(certified, keystore=keystore) if fits else certified

@@ -20,7 +20,7 @@ def read(state: ClusterState) -> Users:
     except FileNotFoundError:
         return ()
     except (OSError, ValueError) as error:
-        reason = (isinstance(error, OSError) and error.strerror) or "it is damaged"
+        reason = error.strerror if isinstance(error, OSError) and error.strerror else "it is damaged"
         fix = f"move {state.users} away. The masters have a copy, which the next run will use"
         raise MesosctlError(f"the list of users cannot be read: {reason}", where=str(state.users), fix=fix) from None
 

@@ -66,7 +66,7 @@ def read(state: ClusterState) -> Vault | None:
     except FileNotFoundError:
         return None
     except (OSError, ValueError) as error:
-        reason = (isinstance(error, OSError) and error.strerror) or "it is damaged"
+        reason = error.strerror if isinstance(error, OSError) and error.strerror else "it is damaged"
         raise MesosctlError(
             f"the cluster's certificates and passwords cannot be read: {reason}",
             where=str(state.secrets),
@@ -97,7 +97,9 @@ def parse(content: bytes) -> Vault:
             revoked=parse_revocations(document.get("revoked", ())),
             issued=tuple(Issued(*entry) for entry in document.get("issued", ())),
         )
-        is_whole = len(vault.authorities) == len(vault.generations) and {*PRINCIPALS} <= {*vault.passwords}
+        # `Vault.authorities` skips a CA whose certificate cannot be parsed.
+        has_all_cas = len(vault.authorities) == len(vault.generations)
+        is_whole = has_all_cas and set(PRINCIPALS).issubset(vault.passwords)
     except (TypeError, LookupError, AttributeError) as error:
         raise ValueError(error) from None
 
@@ -162,8 +164,8 @@ def list_needed_certificates(cluster: DeclaredCluster, domains: tuple[str, ...])
     """Yield the certificates that the cluster's hosts need. `domains` are the domain names that the ingress serves."""
     web_ui_names = [urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts]
 
-    def make_need(host: Host, holder: str, *more: str) -> NeededCertificate:
-        return NeededCertificate(host, holder, tuple(dict.fromkeys((*host.names_in_cluster, *more))))
+    def make_need(host: Host, holder: str, *extra_names: str) -> NeededCertificate:
+        return NeededCertificate(host, holder, tuple(dict.fromkeys((*host.names_in_cluster, *extra_names))))
 
     for host in cluster.hosts:
         # An agent's certificate must not have any name that a server's certificate has.
@@ -186,14 +188,17 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
     ingress serves.
     """
     now = datetime.now(UTC)
-    vault = vault or Vault((create_generation(cluster.name, now),), {}, generate_password())
+    if not vault:
+        vault = Vault(generations=(create_generation(cluster.name, now),), hosts={}, keystore=generate_password())
 
     needs = {need.holder: need for need in list_needed_certificates(cluster, domains)}
     certified: dict[str, Certified] = {}
     for need in needs.values():
         certified |= _provide_certificates(vault, need, now)
 
-    known_holders = dict.fromkeys(name.removeprefix(agent_principal("")) for name in vault.holders)
+    # `HOST` and `agent@HOST` are revoked together, and only if neither is needed any more.
+    agent_prefix = agent_principal("")
+    known_holders = dict.fromkeys(name.removeprefix(agent_prefix) for name in vault.holders)
     departed = [name for name in known_holders if name not in needs and agent_principal(name) not in needs]
     revoked = (*vault.revoked, *(make_revocation(vault, name) for name in departed))
 
@@ -210,21 +215,25 @@ def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
     `names` maps each old name to the new one. Without this, the old name would count as a host that has left, and the
     certificate in use would be revoked.
     """
-    kinds = (str, agent_principal, ingress_principal)
-    holders = {holder_of(old): holder_of(new) for old, new in names.items() for holder_of in kinds}
-    if not holders:
+    new_holders: dict[str, str] = {}
+    for old, new in names.items():
+        new_holders[old] = new
+        new_holders[agent_principal(old)] = agent_principal(new)
+        new_holders[ingress_principal(old)] = ingress_principal(new)
+    if not new_holders:
         return vault
 
-    authority = vault.authorities[0].fingerprint
+    # The certificates for the old names leave `Vault.hosts`. Keep them in `Vault.issued`, so that they can be revoked.
+    ca_in_use = vault.authorities[0].fingerprint
     issued = {entry.fingerprint: entry for entry in vault.issued}
-    for holder in holders.keys() & vault.hosts.keys():
+    for holder in new_holders.keys() & vault.hosts.keys():
         certificate_fingerprint = fingerprint(vault.hosts[holder].identity.certificate)
-        issued.setdefault(certificate_fingerprint, Issued(holder, certificate_fingerprint, authority))
+        issued.setdefault(certificate_fingerprint, Issued(holder, certificate_fingerprint, ca_in_use))
 
     return replace(
         vault,
-        hosts={holder: certified for holder, certified in vault.hosts.items() if holder not in holders},
-        issued=tuple(entry._replace(holder=holders.get(entry.holder, entry.holder)) for entry in issued.values()),
+        hosts={holder: certified for holder, certified in vault.hosts.items() if holder not in new_holders},
+        issued=tuple(entry._replace(holder=new_holders.get(entry.holder, entry.holder)) for entry in issued.values()),
     )
 
 
@@ -238,7 +247,7 @@ def make_revocation(vault: Vault, host: str) -> Revocation:
     fingerprints = [fingerprint(vault.hosts[name].identity.certificate) for name in holders if name in vault.hosts]
     fingerprints += [entry.fingerprint for entry in vault.issued if entry.holder in holders]
     was_server = host in vault.holders and not host.startswith(ingress_principal(""))
-    return Revocation(host, tuple(dict.fromkeys(fingerprints)), vault.newest.made if was_server else 0)
+    return Revocation(host, tuple(dict.fromkeys(fingerprints)), exposed=vault.newest.made if was_server else 0)
 
 
 def _is_agent_only(cluster: DeclaredCluster, host: Host) -> bool:
@@ -252,10 +261,9 @@ def _is_agent_only(cluster: DeclaredCluster, host: Host) -> bool:
         return cluster.hardening.protect_monitoring
 
     flags = {**cluster.mesos.master.flags, **cluster.mesos.agent.flags}
-    needs_client = not cluster.can(Capability.TLS_WITHOUT_SETUP) or any(
-        name.startswith("LIBPROCESS_SSL_REQUIRE") for name in flags
-    )
-    return host.has(Role.AGENT) and not host.is_server and not needs_client
+    is_apache_mesos = not cluster.can(Capability.TLS_WITHOUT_SETUP)
+    needs_client_certificate = is_apache_mesos or any(name.startswith("LIBPROCESS_SSL_REQUIRE") for name in flags)
+    return host.has(Role.AGENT) and not host.is_server and not needs_client_certificate
 
 
 def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) -> dict[str, Certified]:
@@ -265,19 +273,20 @@ def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) 
     is empty if the host has no certificate and this machine cannot issue one.
     """
     name = need.host.name
-    former = {name: vault.hosts[name]} if need.holder == agent_principal(name) and name in vault.hosts else {}
-    if former and vault.is_recovering and need.holder not in vault.hosts:
-        return former
+    was_server = need.holder == agent_principal(name) and name in vault.hosts
+    former_server_entry = {name: vault.hosts[name]} if was_server else {}
+    # While a CA whose key was lost is being replaced, other hosts may not trust a certificate from the new CA yet.
+    if former_server_entry and vault.is_recovering and need.holder not in vault.hosts:
+        return former_server_entry
 
     certified = _renew_if_due(vault, need, now)
     if not certified:
-        return former
+        return former_server_entry
 
     if need.is_for_server and need.host.has(Role.MARATHON) and not certified.keystore:
-        certified = replace(
-            certified, keystore=certificates.create_keystore(certified.identity, vault.trusted, vault.keystore)
-        )
-    return {**former, need.holder: certified}
+        keystore = certificates.create_keystore(certified.identity, vault.trusted, password=vault.keystore)
+        certified = replace(certified, keystore=keystore)
+    return {**former_server_entry, need.holder: certified}
 
 
 def _renew_if_due(vault: Vault, need: NeededCertificate, now: datetime) -> Certified | None:
@@ -313,15 +322,20 @@ def advance_rotation(cluster: DeclaredCluster) -> Vault:
         if not stored:
             raise MesosctlError("the cluster has no passwords yet", fix="run: mesosctl secure")
 
-        (first, *others), newest = stored.generations, stored.newest
+        # Each step empties `hosts`. The certificates are then adopted from the hosts again, or issued anew.
+        in_use, *others = stored.generations
+        newest = stored.newest
         if not others:
+            # Step 1: accept a new generation.
             advanced = add_new_generation(replace(stored, hosts={}), cluster)
-        elif first is not newest:
+        elif in_use is not newest:
+            # Step 2: use the new generation.
             former = (generation for generation in stored.generations if generation is not newest)
             advanced = replace(stored, generations=(newest, *former), hosts={}, rotating=True)
         else:
+            # Step 3: drop the older generations, and remember the fingerprints of their CAs.
             retired = (*stored.retired, *(authority.fingerprint for authority in stored.authorities[1:]))
-            advanced = replace(stored, generations=(first,), hosts={}, rotating=True, retired=retired)
+            advanced = replace(stored, generations=(in_use,), hosts={}, rotating=True, retired=retired)
 
         write(state, advanced)
     return advanced

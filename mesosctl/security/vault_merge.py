@@ -38,11 +38,11 @@ def merge_vaults(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
     other, `theirs` wins if `may_replace` is true, and otherwise RefusedError is raised.
     """
     if ours.trusted == theirs.trusted:
-        return _fill_in_ca_keys(theirs, _merge_host_certificates(ours, theirs))
+        return _fill_in_ca_keys(donor=theirs, vault=_merge_host_certificates(ours, theirs))
     if _descends_from(ours, theirs):
-        return _fill_in_ca_keys(theirs, ours)
+        return _fill_in_ca_keys(donor=theirs, vault=ours)
     if _descends_from(theirs, ours) or may_replace:
-        return _fill_in_ca_keys(ours, theirs)
+        return _fill_in_ca_keys(donor=ours, vault=theirs)
 
     # `made` is the date and time at which a CA was created.
     here, there = (parse_authorities(vault.newest.authority.certificate)[0].made for vault in (ours, theirs))
@@ -69,14 +69,14 @@ def _collect_ca_fingerprints(vault: Vault) -> set[str]:
     return {*vault.retired, *(authority.fingerprint for authority in vault.authorities)}
 
 
-def _fill_in_ca_keys(other: Vault, vault: Vault) -> Vault:
+def _fill_in_ca_keys(donor: Vault, vault: Vault) -> Vault:
     """Return `vault`, completed with the private CA keys that only `donor` has.
 
     An export from any step of a rotation can thus supply the keys of the CAs that are still valid.
     """
     with_key = {
         generation.authority.certificate: generation
-        for generation in (*other.generations, *vault.generations)
+        for generation in (*donor.generations, *vault.generations)
         if generation.authority.key
     }
     generations = tuple(with_key.get(generation.authority.certificate, generation) for generation in vault.generations)

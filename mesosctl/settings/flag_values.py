@@ -34,7 +34,10 @@ _SECONDS = dict(zip(UNITS, (1e-9, 1e-6, 1e-3, 1, 60, 3600, 86400, 604800), stric
 def parse_duration_seconds(text: str) -> float | None:
     """Return the number of seconds in a duration such as `15mins`, or None for any other text."""
     match = re.fullmatch(_DURATION, text)
-    return float(text.removesuffix(match[1])) * _SECONDS[match[1]] if match else None
+    if not match:
+        return None
+    unit = match[1]
+    return float(text.removesuffix(unit)) * _SECONDS[unit]
 
 
 class _Duration(Text):
@@ -134,7 +137,9 @@ def find_unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[t
             continue
 
         value = flags[flag]
-        is_default = value == default or (value, default) in (("0", "false"), ("1", "true"), ("false", ""))
+        # (value, default) pairs that mean the same although they are spelled differently.
+        equivalent_booleans = (("0", "false"), ("1", "true"), ("false", ""))
+        is_default = value == default or (value, default) in equivalent_booleans
         if item and item in (part.strip() for part in value.split(",")):
             yield flag, f"`{item}` in `{flag}`", reason
         elif not item and not is_default:
@@ -168,5 +173,8 @@ class FlagValue(Free):
         """Return the validator for a flag's value, or None if any text is valid."""
         if flag in LIBPROCESS_SWITCHES:
             return KINDS["boolean"]
-        name = load_mesos_flags(self.program).get(flag, "")
-        return Choice({word: word for word in name.split("|")}) if "|" in name else KINDS.get(name)
+
+        type_name = load_mesos_flags(self.program).get(flag, "")
+        if "|" in type_name:
+            return Choice({word: word for word in type_name.split("|")})
+        return KINDS.get(type_name)

@@ -124,8 +124,8 @@ class OwnedName(Text):
 
         if name.startswith("--"):
             raise Wrong("write flags without dashes", name.lstrip("-"))
-        is_zookeeper_member = re.fullmatch(r"server\.[0-9]+", name) and "clientPort" in self.owned
-        if is_zookeeper_member:
+        is_zookeeper_setting = "clientPort" in self.owned
+        if is_zookeeper_setting and re.fullmatch(r"server\.[0-9]+", name):
             raise Wrong(f"`{text}` is derived from the hosts", expected="the role zookeeper and a zookeeper_id")
         if name in self.owned:
             raise Wrong(f"`{text}` cannot be set here", expected=f"{self.owned[name]} in its place")
@@ -136,7 +136,7 @@ class MesosFlag(OwnedName):
     """Reads the name of a flag of mesos-master or mesos-agent. `MESOS_NAME` and `LIBPROCESS_NAME` are accepted too."""
 
     def __init__(self, program: str, owned: Mapping[str, str]) -> None:
-        super().__init__(f"a flag of mesos-{program}", "", owned, "MESOS_")
+        super().__init__(f"a flag of mesos-{program}", pattern="", owned=owned, prefix="MESOS_")
         self.program = program
 
     def parse(self, text: str) -> str:
@@ -151,13 +151,15 @@ class MesosFlag(OwnedName):
         if name in known_flags and name not in _USELESS:
             return name
 
-        if name.startswith("no-") and name[3:] in known_flags:
-            raise Wrong("use `false` to turn a flag off", f"`{name[3:]}: false`")
-        is_libprocess = text.startswith("LIBPROCESS_")
-        names = LIBPROCESS if is_libprocess else known_flags - _USELESS
-        raise Wrong(
-            f"mesos-{self.program} has no flag `{text}`", find_closest_match(text if is_libprocess else name, names)
-        )
+        negated_flag = name.removeprefix("no-")
+        if name.startswith("no-") and negated_flag in known_flags:
+            raise Wrong("use `false` to turn a flag off", f"`{negated_flag}: false`")
+
+        if text.startswith("LIBPROCESS_"):
+            suggestion = find_closest_match(text, LIBPROCESS)
+        else:
+            suggestion = find_closest_match(name, known_flags - _USELESS)
+        raise Wrong(f"mesos-{self.program} has no flag `{text}`", suggestion)
 
     def schema(self) -> dict[str, Any]:
         names = sorted(load_mesos_flags(self.program).keys() - _USELESS - self.owned.keys())

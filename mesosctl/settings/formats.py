@@ -82,13 +82,19 @@ def parse_address(text: str) -> str:
 def parse_web_host(text: str) -> str:
     """Parse `HOST` or `HOST:PORT`, as in the address line of a browser."""
     if match := re.fullmatch(r"https?://([^/?#]+).*", text):
-        raise Wrong("the address of a page, not the name of a host", match[1])
+        raise Wrong("the address of a page, not the name of a host", suggestion=match[1])
+
     match = re.fullmatch(r"(\[[^\]]+\]|[^:]+)(?::([0-9]{1,5}))?", text)
-    if not match or not 1 <= int(match[2] or 443) <= 65535:
+    if not match or not _is_absent_or_valid_port(match[2]):
         raise Wrong
-    host = parse_address(match[1])
+
+    host, port = parse_address(match[1]), match[2]
     host = f"[{host}]" if ":" in host else host.lower()
-    return f"{host}:{match[2]}" if match[2] else host
+    return f"{host}:{port}" if port else host
+
+
+def _is_absent_or_valid_port(digits: str | None) -> bool:
+    return not digits or 1 <= int(digits) <= 65535
 
 
 def parse_domain(text: str) -> str:
@@ -143,11 +149,12 @@ def parse_directory(text: str) -> str:
 
 def parse_host_key(text: str) -> str:
     """Parse a public host key, and return its type and base64 text without a comment."""
-    kind, _, rest = text.strip().partition(" ")
+    key_type, _, rest = text.strip().partition(" ")
     encoded = rest.split(" ", 1)[0]
-    if kind not in _KEY_TYPES:
+    if key_type not in _KEY_TYPES:
         if any(f" {known} " in f"{text} " for known in _KEY_TYPES):
-            raise Wrong("a host key must not contain host names", text[text.index(" ") + 1 :][:40] + "…")
+            without_names = text.partition(" ")[2]
+            raise Wrong("a host key must not contain host names", suggestion=without_names[:40] + "…")
         raise Wrong
 
     try:
@@ -155,18 +162,18 @@ def parse_host_key(text: str) -> str:
     except (binascii.Error, ValueError):
         raise Wrong("the key is incomplete: its base64 text ends early or has invalid characters") from None
 
-    # The decoded key begins with the length and the name of its type. At least 32 bytes of key must follow.
-    length = int.from_bytes(blob[:4], "big")
-    if blob[4 : 4 + length] != kind.encode() or len(blob) < length + 36:
-        raise Wrong(f"the {kind} key is incomplete")
-    return f"{kind} {encoded}"
+    # The decoded key has 4 bytes with the length of its type's name, then that name, then at least 32 bytes of key.
+    name_end = 4 + int.from_bytes(blob[:4], "big")
+    if blob[4:name_end] != key_type.encode() or len(blob) < name_end + 32:
+        raise Wrong(f"the {key_type} key is incomplete")
+    return f"{key_type} {encoded}"
 
 
 def parse_jump(text: str) -> str:
     """Parse an SSH jump host, `[user@]host[:port]`, or several of these separated by commas."""
     for hop in text.split(","):
         match = re.fullmatch(r"(?:[^@\s:/]+@)?(\[[^\]]+\]|[^@:\s/]+)(?::([0-9]{1,5}))?", hop.strip())
-        if not match or not 1 <= int(match[2] or 22) <= 65535:
+        if not match or not _is_absent_or_valid_port(match[2]):
             raise Wrong
         parse_address(match[1])
     return ",".join(hop.strip() for hop in text.split(","))
@@ -177,10 +184,10 @@ def parse_ssh_address(text: str) -> str:
     if text.count(":") > 1 and not text.startswith("["):
         return parse_ip_address(text)
     match = re.fullmatch(r"(?:\[([^\]]+)\]|\w[\w.-]*)(?::([0-9]{1,5}))?", text, re.ASCII)
-    if not match or not 1 <= int(match[2] or 22) <= 65535:
+    if not match or not _is_absent_or_valid_port(match[2]):
         raise Wrong("the user belongs in ssh.user" if "@" in text else "")
-    if match[1]:
-        parse_ip_address(match[1])
+    if bracketed_address := match[1]:
+        parse_ip_address(bracketed_address)
     return text
 
 
@@ -188,7 +195,8 @@ def parse_http_url(text: str) -> str:
     """Parse an http(s) address, and return it without a slash at its end."""
     match = re.fullmatch(r"https?://([^/\s@?#]+)(/[^\s?#]*)?", text)
     if not match:
-        raise Wrong(suggestion=f"https://{text}" if re.fullmatch(rf"{_HOSTNAME}(/\S*)?", text) and "." in text else "")
+        lacks_only_scheme = re.fullmatch(rf"{_HOSTNAME}(/\S*)?", text) and "." in text
+        raise Wrong(suggestion=f"https://{text}" if lacks_only_scheme else "")
     return text.rstrip("/")
 
 
@@ -260,18 +268,18 @@ class ProxyAddressKind(ScalarKind):
         host_and_port = re.fullmatch(r"(\[[^\]]+\]|[^:\[\]]+)(?::([0-9]{1,5}))?", server)
         if not host_and_port:
             raise Wrong
-        host = parse_address(host_and_port[1])
+        host, port = parse_address(host_and_port[1]), host_and_port[2]
 
-        if scheme is None and not host_and_port[2]:
+        if scheme is None and not port:
             raise Wrong
         scheme = scheme or "http"
         if scheme.lower() not in ("http", "https"):
             raise Wrong(f"a proxy of the scheme {scheme} is not supported")
-        if not host_and_port[2] or not 1 <= int(host_and_port[2]) <= 65535:
-            raise Wrong("the proxy has no port" if not host_and_port[2] else "the proxy's port is out of range")
+        if not port or not 1 <= int(port) <= 65535:
+            raise Wrong("the proxy has no port" if not port else "the proxy's port is out of range")
 
         username, password = _split_credentials(credentials)
-        return ProxyAddress(ProxyUrl(scheme.lower(), host, int(host_and_port[2])), username, password, nodes.Mark(1, 1))
+        return ProxyAddress(ProxyUrl(scheme.lower(), host, int(port)), username, password, mark=nodes.Mark(1, 1))
 
     def schema(self) -> dict[str, Any]:
         return {"type": "string", "pattern": r"^([Hh][Tt][Tt][Pp][Ss]?://)?.+:[0-9]+/?$"}

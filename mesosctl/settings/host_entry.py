@@ -58,16 +58,20 @@ def parse(text: str) -> HostEntry:
     # A range such as 10.0.0.21-40 would otherwise be accepted as a host name.
     if host_range.expand(text) != [text]:
         raise Wrong("this is a range; give a single host")
-    if line := re.fullmatch(r"#?server\.[0-9]+=(.+:[0-9]+:[0-9]+)", text):
-        raise Wrong("a list has no ZooKeeper ids: the hosts record them", line[1])
+    if zoo_cfg_line := re.fullmatch(r"#?server\.[0-9]+=(.+:[0-9]+:[0-9]+)", text):
+        raise Wrong("a list has no ZooKeeper ids: the hosts record them", suggestion=zoo_cfg_line[1])
 
     # Put a bare IPv6 address in brackets, so that its last groups are not read as ports.
-    if _is_ipv6(text.rpartition("=")[2].rpartition("@")[2]):
+    without_name_and_user = text.rpartition("=")[2].rpartition("@")[2]
+    if _is_ipv6(without_name_and_user):
         text = re.sub(r"[^=@]+$", r"[\g<0>]", text)
 
     match = re.fullmatch(_ENTRY, text)
-    ports = [int(match[part]) for part in ("port", "peer", "election") if match[part]] if match else []
-    if not match or not all(1 <= port <= 65535 for port in ports):
+    if not match:
+        raise Wrong
+    # An entry has either one port, or ZooKeeper's peer and election ports, or none.
+    ports = [int(match[part]) for part in ("port", "peer", "election") if match[part]]
+    if not all(1 <= port <= 65535 for port in ports):
         raise Wrong
 
     return HostEntry(
