@@ -9,8 +9,8 @@ A playbook runs like this:
 
 1. Its first task, whichever that is, gathers the facts of all hosts and runs the safety checks of `bootstrap`
    (`gate.py`). For that, `playbook.py` reads Ansible's inventory, and `transport.py` reaches all hosts from one task.
-2. Ansible starts a new process for each task and host. These find the result of the checks in `memory.py`'s files.
+2. Ansible starts a new process for each task and host. They share the result of the checks in files (`memory.py`).
 3. Each task applies its components to its host (`action.py`, `components.py`). `turns.py` orders the restarts.
 
-Only `internals.py` uses private parts of Ansible. `versions.py` has the newest release with which they were tested.
+Only `internals.py` uses private parts of Ansible. `versions.py` names the newest Ansible with which it was tested.
 """

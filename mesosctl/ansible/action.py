@@ -12,12 +12,17 @@ If `inventory` is empty, the settings come from the variable `mesosctl_cluster` 
 The action supports check mode and diffs, needs nothing on the host but sh, and takes two round trips. The first such
 task of a playbook also runs the safety checks for the whole cluster (see `mesosctl.ansible.gate`).
 
-For services whose hosts restart one after another (`roles/common/tasks/service.yml`), it also accepts:
+Some services restart on one host after another (`roles/common/tasks/service.yml`), in an order that the action
+`mesosctl_turns` computes. These arguments are for such services:
 
-        look: true                  # change nothing, and record the state that `mesosctl_turns` orders restarts by
-        shared: false               # see mesosctl.ansible.components.Part, also for `start`, `wait`, `request_restart`
+        look: true                  # change nothing, and store the service's state for `mesosctl_turns`
+        shared: true                # only restart services of other software (Docker); false applies the rest
+        start: true                 # also start the services that `mesosctl bootstrap` only enables
+        wait: false                 # do not wait until the services are ready
+        request_restart: true       # apply nothing, and mark the services as needing a restart
 
-With `lost_roles: true` instead of `chapters`, it removes the services of the roles that the host no longer has.
+With `lost_roles: true` instead of `chapters`, the action removes the services of the cluster roles (master, agent, and
+so on) that the host no longer has.
 """
 
 from __future__ import annotations
@@ -50,9 +55,10 @@ ARGUMENTS = {
     "request_restart": {"type": "bool", "default": False},
 }
 BEFORE_TURNS = frozenset({"proxy", "docker", "zookeeper", "mesos", "marathon", "balancers"})
-"""One component from the first task of each role that later restarts a service host by host.
+"""One component from the first task of each Ansible role that later restarts a service host by host.
 
-They let the action refuse an unsuitable strategy before such a role has changed anything.
+Such restarts do not work with Ansible's strategies `free` and `host_pinned`. When the action sees one of these
+components, it can refuse those strategies before the role has changed anything.
 """
 
 
@@ -77,6 +83,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         result["warnings"] = playbook.warnings
         if arguments["look"]:
             host = task_vars["inventory_hostname"]
+            # `member` is the state of the host's service, such as whether it is the leader.
             memory.put(f"look at {host}", {"host": host, "member": asdict(applied.member), "pending": bool(changed)})
             return {**result, "changed": False}
 
@@ -133,8 +140,11 @@ def _apply_to_non_member(
 ) -> Done:
     """Handle a task on a host that is not a member of the cluster.
 
-    A former member can have the cluster's firewall rules cleaned up. Any host can get the components of `FOR_ANY_HOST`.
-    Other components are skipped with a warning.
+    A former member can have the cluster's firewall rules cleaned up. Any host can get the components of `FOR_ANY_HOST`,
+    such as the proxy settings. Other components are skipped with a warning.
+
+    `gate.get_admission()` runs the playbook's safety checks unless an earlier task has done so. It returns what they
+    have found out about the cluster, or raises an error if they fail.
     """
     name, gate = task_vars["inventory_hostname"], playbook.gate
 
@@ -151,7 +161,7 @@ def _apply_to_non_member(
         return Done()
 
     if any(map(playbook.is_member, task_vars["ansible_play_hosts_all"])):
-        # If the safety checks refuse, the play must end for all its hosts, including this one.
+        # If the safety checks fail, the play must end for all its hosts, including this non-member.
         gate.get_admission()
     cluster = playbook.load_cluster(outsider=name)
     if not cluster.has_host(components.name):

@@ -16,9 +16,9 @@ from mesosctl.tasks.earlier_releases import shared_login
 
 
 def keep_shared_login_if_needed(cluster: Cluster, host: Host, facts: Facts) -> Cluster:
-    """Return the cluster, changed so that this host's agent keeps the shared credential if it still has to.
+    """Return the cluster, changed so that this host's agent keeps the shared credential if that is still necessary.
 
-    It has to if it uses that credential now, and a master has no marker file yet.
+    It is necessary if the agent uses the shared credential now, and any master has no marker file yet.
     """
     if facts.mesos.logins.uses_shared and not all(
         _marker_path(cluster, master).exists() for master in cluster.with_role(Role.MASTER)
@@ -28,9 +28,9 @@ def keep_shared_login_if_needed(cluster: Cluster, host: Host, facts: Facts) -> C
 
 
 def mark_master_updated(cluster: Cluster, host: Host, facts: Facts) -> None:
-    """Create a master's marker file if it is set up for the agents' own credentials.
+    """Create a master's marker file if the master is set up to accept the agents' own credentials.
 
-    Only a master that still accepts the shared credential needs the marker.
+    The file is created only during the switch, that is, while the master also accepts the shared credential.
     """
     if facts.mesos.logins.accepts_shared and shared_login.knows_logins(facts):
         _marker_path(cluster, host).touch(mode=0o600)

@@ -1,11 +1,12 @@
 """Refuses changes that `mesosctl bootstrap` can make safely, but the Ansible roles cannot.
 
-Some changes need restarts in a special order, which `bootstrap` makes between its stages (`operations.hooks`): changing
-several ZooKeeper servers, and changing Marathon's principal on Apache Mesos. Turning on ZooKeeper's TLS is not refused,
-because each playbook run advances it by one phase.
+Two changes need restarts in a special order, which only `bootstrap` implements (`operations.hooks`): changing several
+ZooKeeper servers, and changing Marathon's principal on Apache Mesos. Turning on ZooKeeper's TLS also takes several
+restarts, but it is allowed, because each playbook run makes just one of them.
 
-The module also refuses to unblock a host that was removed by force. mesosctl's commands record such a host under
-`lost_hosts`, but they cannot write that into Ansible's variables.
+The module also refuses to unblock a *lost* host, which is one that was removed by force. mesosctl's commands add such a
+host to `lost_hosts` in an inventory file, but they cannot add it to Ansible's variables. A playbook that reads those
+variables would therefore lift the block.
 """
 
 from __future__ import annotations
@@ -32,7 +33,10 @@ _WITH_BOOTSTRAP = (
 
 
 def find_refusals(context: ClusterReader, survey: SurveyedRun) -> Iterator[Problem]:
-    """Yield a refusal for each pending change that a playbook must not make."""
+    """Yield a refusal (a problem that stops the playbook) for each pending change that a playbook must not make.
+
+    `survey` holds the cluster, and the facts that were gathered from its hosts.
+    """
     yield from _check_zookeeper_members(survey)
     yield from _check_marathon_principal(context)
     yield from _check_lost_hosts(survey)
@@ -69,6 +73,7 @@ def _check_lost_hosts(survey: SurveyedRun) -> Iterator[Problem]:
         # The playbook reads mesosctl's inventory file, which the commands keep up to date.
         return
 
+    # `facts.record` tells what a host has stored about its cluster.
     blocked = {address for facts in survey.facts.values() for address in facts.record.lost_hosts}
     if forgotten := sorted(blocked - set(cluster.lost_hosts)):
         what = f"the cluster blocks {', '.join(forgotten)} as permanently lost, and this playbook would lift that block"

@@ -1,11 +1,15 @@
 """Applies components to one host, over the connection of an Ansible task.
 
-A *component* is a part of the stack, such as ZooKeeper. It computes *resources*: the files, packages and services that
-a host must have. Before the first task of a playbook writes anything, the `Gate` gathers the facts of all hosts (the
-*survey*) and runs the safety checks. Its result, the `Admission`, is shared by all tasks through `gate.memory`.
+Words used here:
 
-The *record* is what the servers (the hosts of ZooKeeper, masters and Marathon) store about their cluster. It has
-numbered revisions, and the control machine caches a copy.
+- A *component* is a part of the stack, such as ZooKeeper. It computes *resources*: the files, packages and services
+  that a host must have.
+- The *survey* is the gathering of facts from all hosts, before the first task of a playbook writes anything.
+- The `Gate` makes the survey and runs the safety checks, once for the playbook. Their result is the `Admission`.
+  `gate.memory` is a key-value store that all tasks of the playbook share.
+- The *servers* are the hosts of ZooKeeper, the masters and Marathon.
+- The *record* is what the servers store about their cluster. It has numbered revisions. The control machine, where
+  Ansible runs, caches a copy.
 """
 
 from __future__ import annotations
@@ -53,7 +57,7 @@ from mesosctl.templates.filters import sh
 LOCK_SECONDS = 1800
 """How long the lock on a host lasts if the playbook dies without releasing it."""
 FOR_ANY_HOST = frozenset({*tasks.get_stage("prepare").components, "socat"})
-"""The components that a host outside the cluster may get. They give nobody access, and do not make it a member."""
+"""The components that a host outside the cluster may get. They grant no access, and do not make the host a member."""
 
 Put = Callable[[Path, str], None]
 """A function that copies a local file to a path on the host, where root will own it."""
@@ -65,20 +69,24 @@ class Done:
 
     results: tuple[Result, ...] = ()
     member: rolling.RollingMember = rolling.RollingMember("", restarts=False)  # noqa: RUF009
-    """The state of the host's service before the run."""
+    """The state of the host's service before the change, such as whether it was the leader."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Part:
-    """Selects which of the components' resources are applied, and how their services start."""
+    """Selects which of the components' resources a task applies, and how their services start."""
 
     shared: bool | None = None
-    """True selects only the restarts of services that are not the cluster's own (Docker), False the rest, None all."""
+    """Selects by whether a resource restarts a service that the cluster shares with other software, such as Docker.
+
+    True selects only those restarts, False selects all other resources, and None selects everything.
+    """
     start: bool = False
     """Whether to start the services that `bootstrap` only enables."""
     wait: bool = True
-    """Whether to wait until the services are ready. False for quorum members that start together and need each
-    other.
+    """Whether to wait until the services are ready.
+
+    It is False for members of a quorum that start together, since none is ready without the others.
     """
     requests_restart: bool = False
     """Whether to apply nothing, and only mark the services on the host as needing a restart, as a changed file does."""
@@ -91,6 +99,9 @@ class Part:
         return [self._adjust_service(item) if isinstance(item, Service) else item for item in chosen]
 
     def _adjust_service(self, item: Service) -> Service:
+        """Return the service with `start` and `wait` applied. `start` does not affect the services of other
+        software.
+        """
         start = item.start or (self.start and not item.only_if_installed)
         return replace(item, start=start, ready=item.ready if self.wait else "")
 
@@ -124,12 +135,15 @@ class HostComponents:
     def apply(self, request: Request) -> Done:
         """Apply components to a host of the cluster, together with the record's next revision if that is due.
 
-        If another run has changed the record since the survey, the safety checks are repeated first.
+        If another playbook or mesosctl command has changed the record since the survey, the safety checks are repeated
+        first.
         """
         admission, facts = self._get_admission_and_facts()
         host = admission.cluster.host(self.name)
+        # The record is delivered with the component that makes a host a member, which `record.configures` looks for.
         has_record = record.configures(request.components) and self._may_get_record(admission, host)
         if has_record and request.mode.write and not _cache_next_record(admission):
+            # This machine's copy of the record has changed since the survey, so repeat the checks and start over.
             self.gate.get_admission(instead_of=admission)
             return self.apply(request)
 
@@ -152,12 +166,15 @@ class HostComponents:
         return applied
 
     def remove_lost_roles(self, request: Request) -> Done:
-        """Remove the services of the roles that a host of the cluster does not have."""
+        """Remove the services of the cluster roles (master, agent, and so on) that a host no longer has."""
         host = self.gate.get_admission().cluster.host(self.name)
         return self.apply(replace(request, components=list_removal_modules(host)))
 
     def clean_up(self, request: Request, former: Host) -> Done:
-        """Remove the cluster's services from a host that has left it. Without components, remove all of them."""
+        """Remove the cluster's services from a host that has left it.
+
+        If the request lists no components, all of the cluster's services are removed.
+        """
         cluster = self.gate.get_admission().cluster
         cluster = replace(cluster, hosts=(*cluster.hosts, former))
         facts = gather(cluster, former, self.execute)
@@ -167,7 +184,7 @@ class HostComponents:
         return self._run(request, cluster, facts, declared)
 
     def apply_outside(self, request: Request, cluster: Cluster) -> Done:
-        """Apply components of `FOR_ANY_HOST` to a host that is not a member, after the safety checks that concern it.
+        """Apply components of `FOR_ANY_HOST` to a host that is not a member, after the safety checks for that host.
 
         `cluster` lists the host without any role, only so that its resources can be computed.
         """
@@ -187,10 +204,10 @@ class HostComponents:
         return self._run(request, cluster, facts, _collect_resources(request.components, cluster, host.name, facts))
 
     def _try_proxy(self, survey: SurveyedRun) -> bool:
-        """Test the proxy from this host, and raise MesosctlError if it is refused. Return True, for `RunMemory.once`.
+        """Test the proxy from this host, and raise MesosctlError if the test fails.
 
-        Only one host makes the test, because each attempt with a wrong password brings the account closer to being
-        locked.
+        Only one host makes the test, because each attempt with a wrong password brings the proxy account closer to
+        being locked. The method returns True only because `RunMemory.once` needs a value to remember.
         """
         context = self.gate.make_context(survey.cluster, survey.hosts)
         context.survey.facts.update(survey.facts)
@@ -202,12 +219,13 @@ class HostComponents:
     def _get_admission_and_facts(self) -> tuple[Admission, Facts]:
         """Return the admission and the host's current facts. Earlier tasks may have changed the host since the survey.
 
-        The safety checks are repeated if the host did not answer the survey, or if another run has changed the cluster
-        since.
+        The safety checks are repeated if the host did not answer the survey, or if another playbook or mesosctl command
+        has changed the cluster since.
         """
         admission = self.gate.get_admission()
         facts = gather(admission.cluster, admission.cluster.host(self.name), self.execute)
 
+        # `admission.packages` has a key for each host that answered the survey.
         was_unreachable = self.name not in admission.packages
         if was_unreachable or _is_overtaken(admission, facts):
             admission = self.gate.get_admission(instead_of=admission)
@@ -218,8 +236,8 @@ class HostComponents:
     def _prepare_cluster(self, admission: Admission, names: Sequence[str], host: Host) -> Cluster:
         """Return the cluster, completed with the keys and the software that the components in `names` need.
 
-        The result is computed once and shared between hosts. ZooKeeper's TLS moves to its next phase only after a task
-        has begun to configure a ZooKeeper server.
+        The result is computed once and shared between hosts. ZooKeeper's TLS is turned on in several phases. The result
+        has the next phase only after a task has begun to configure a ZooKeeper server.
         """
         memory = self.gate.memory.within(admission.id)
         if "zookeeper" in names and host.has(Role.ZOOKEEPER):
@@ -235,10 +253,10 @@ class HostComponents:
         return memory.once(f"cluster for {list(names)} {with_next_phase}", complete)
 
     def _may_get_record(self, admission: Admission, host: Host) -> bool:
-        """Return whether the host may be given the record, and note it if the host is a server.
+        """Return whether the host may be given the record. If the host is a server, remember that a server has it.
 
-        A server must get the record first. Otherwise the record, and the cluster's id with it, could be lost together
-        with the control machine.
+        Other hosts get the record only after a server. Otherwise the record, and the cluster's id with it, could be
+        lost together with the control machine.
         """
         if host.roles & SERVERS:
             self.gate.memory.put("a server has the record", True)
@@ -246,7 +264,7 @@ class HostComponents:
         return bool((surveyed and surveyed.revision) or self.gate.memory.get("a server has the record"))
 
     def _read_unknown_host_keys(self, admission: Admission) -> Mapping[str, str]:
-        """Return the SSH host keys of the reachable hosts whose keys mesosctl does not know, read once for all
+        """Return the SSH host keys that mesosctl does not know yet. They are read from the hosts once, for all
         tasks.
         """
 
@@ -260,8 +278,8 @@ class HostComponents:
     def _may_start(self, admission: Admission, host: Host, facts: Facts) -> bool:
         """Return whether the host's agent may be started, and warn if not.
 
-        It may not if a master that the playbook has left out has no credential for it yet, and so would not let it
-        register.
+        A master that the playbook has not updated, for example because of `--limit`, may have no credential for a new
+        agent. The agent could not register there, so it is not started.
         """
         cluster, memory = admission.cluster, self.gate.memory.within(admission.id)
         if may_run(facts, AGENT) or not (host.has(Role.AGENT) and logins.agents_have_own_credentials(cluster)):
@@ -279,17 +297,17 @@ class HostComponents:
         return not refusing
 
     def _note_progress(self, request: Request, admission: Admission, host: Host, facts: Facts) -> None:
-        """Record that a master has been updated, which the later tasks for the agents need to know."""
+        """Remember that a master has been updated, which the later tasks for the agents need to know."""
         if "mesos" in request.components and host.has(Role.MASTER):
             self.gate.memory.within(admission.id).put(f"logins of {host.name}", True)
         if request.mode.write and "mesos_master_service" in request.components:
             agent_logins.mark_master_updated(admission.cluster, host, facts)
 
     def _run(self, request: Request, cluster: Cluster, facts: Facts, declared: Sequence[Resource]) -> Done:
-        """Run the shell program that applies the declared resources on the host, and return its results.
+        """Run the shell script that applies the declared resources on the host, and return its results.
 
-        Unless it is a dry run, this uploads missing archives first, locks the host meanwhile, and writes to the audit
-        log.
+        Unless it is a dry run, this uploads missing archives first, locks the host while the script runs, and writes to
+        the audit log.
         """
         resources, write = request.part.select_resources(declared), request.mode.write
         program = HostProgram(
@@ -304,7 +322,8 @@ class HostComponents:
 
         try:
             if write:
-                # If a command of mesosctl is running on this machine, we would take over its locks on the hosts.
+                # Locks on the hosts do not protect against runs from the same machine. If a mesosctl command is running
+                # here, this task would take over its locks.
                 lock.refuse_if_locked(cluster)
                 for archive in upload.find_missing_archives(resources, facts):
                     self.put(archive.source, upload.get_upload_path(archive))
@@ -324,7 +343,7 @@ class HostComponents:
     def _audit(self, cluster: Cluster, changed: Sequence[str], failure: str = "") -> None:
         """Write this task's changes or failure to the audit log.
 
-        A task that changed nothing is logged only if it is the playbook's first entry.
+        A task that changed nothing is logged only if the playbook has logged nothing yet.
         """
         with _lock_state_folder(cluster):
             if changed or failure or not self.gate.memory.get("audited"):

@@ -11,7 +11,7 @@ from mesosctl.ansible import internals
 from mesosctl.ansible.logins import ARGUMENTS
 
 ASKED = "asked for"
-"""A placeholder for a password that Ansible prompts for, or reads from a file given on the command line."""
+"""Stands for a password that Ansible prompts for, or reads from a file given on the command line."""
 
 
 def login_options(action: ActionBase) -> dict[str, str]:

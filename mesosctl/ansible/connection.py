@@ -1,8 +1,8 @@
 """Uses an Ansible task's connection to run mesosctl's shell programs on the host, and to copy archives there.
 
 A program and its output contain the cluster's passwords and private keys. With `-vvv` or `ANSIBLE_DEBUG`, Ansible logs
-everything that passes through a connection. So every program goes through this module, which keeps both out of the log.
-`no_log` would not do: it also hides diffs and refusals, and the debug output ignores it.
+everything that passes through a connection. So every program goes through this module, which keeps the program and its
+output out of the log. `no_log` would not do: it also hides diffs and error messages, and the debug output ignores it.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ ABOUT_THE_LOGIN = ("ESTABLISH ", "SSH: ", "Escalation ")
 
 
 class BorrowedConnection:
-    """The connection of an action's task."""
+    """Lets mesosctl use the connection that Ansible has opened for an action's task."""
 
     def __init__(self, action: ActionBase) -> None:
         self._action = action

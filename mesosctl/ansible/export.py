@@ -40,9 +40,11 @@ class ActionModule(internals.ConnectionlessAction):
 
     def _render_inventory(self, task_vars: dict[str, Any], path: Path) -> variables.Exported:
         """Return the text of the inventory that will be written to `path`, with warnings."""
+        # The empty path selects the settings in Ansible's variables, instead of an inventory file.
         playbook = Playbook(self, task_vars, "")
 
-        # The task runs on the inventory's first host, which may be unrelated and lack the cluster's variables.
+        # The task runs on the first host of Ansible's inventory, which may be unrelated and lack `mesosctl_cluster`. In
+        # that case, use the variables of a member of the cluster.
         members = [name for names in playbook.groups.values() for name in names]
         if members and variables.SETTINGS not in task_vars:
             playbook = Playbook(self, playbook.variables_of(members[0]), "")
@@ -57,10 +59,11 @@ class ActionModule(internals.ConnectionlessAction):
         )
 
     def _write(self, path: Path, text: str) -> bool:
-        """Write the file unless the task is in check mode, and return whether its content differs from `text`.
+        """Write the file unless the task is in check mode, and return whether its old content differs from `text`.
 
-        Raises MesosctlError instead of overwriting a file that this action did not write, or dropping any of its
-        `lost_hosts`.
+        Raises MesosctlError if the file exists and does not begin with `HEAD`, the comment that marks an exported
+        inventory. It also does so if the file lists `lost_hosts` (hosts that were removed by force and are blocked)
+        which `text` would drop.
         """
         try:
             present = path.read_text() if path.exists() else ""

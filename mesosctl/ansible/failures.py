@@ -15,9 +15,9 @@ UNDEFINED = re.compile(r"'\w+' is undefined|'[\w. ]+' has no attribute '\w+'")
 
 @contextmanager
 def as_task_failure() -> Iterator[None]:
-    """Fail the task with the message of a MesosctlError or a template error from the body.
+    """Fail the task if the `with` block raises a MesosctlError or a template error, and show that error's message.
 
-    Every action wraps the code that evaluates variables or calls mesosctl in this.
+    Every action uses this around the code that evaluates variables or calls mesosctl.
     """
     try:
         # Replace a template error first, in a step of its own. Before Ansible 2.19, a failed task also shows the

@@ -1,10 +1,13 @@
 """Runs the safety checks of `mesosctl bootstrap` for an Ansible playbook, once, before any of its tasks writes.
 
 A task cannot know which roles and plays follow it. So the playbook is checked as if it were a complete bootstrap of all
-hosts within Ansible's `--limit`. `runner.check_only` gathers the hosts' facts (the *survey*) and runs the checks. The
-`Gate` does this for the first task that asks, and all later tasks get the same result, an `Admission`.
+hosts within Ansible's `--limit`. `runner.check_only` gathers the hosts' facts (the *survey*) and runs the checks. A
+check that fails gives a *refusal*, which stops the playbook. The `Gate` does all this for the first task that asks, and
+all later tasks get the same result, an `Admission`.
 
-The *record* is what the cluster's servers store about it, such as its members. The control machine caches a copy.
+The *record* is what the cluster's servers (the hosts of ZooKeeper, the masters and Marathon) store about it, such as
+its members. The machine that runs Ansible caches a copy. A cluster's *vault* is its own certificates and passwords, and
+has nothing to do with Ansible Vault. Only a secured cluster has one.
 """
 
 from __future__ import annotations
@@ -46,6 +49,7 @@ from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.transport import Transport
 
 ACTION = "ansible"
+"""The name under which a playbook appears in locks and in the audit log, in place of a command's name."""
 ACCEPT = "mesosctl_accept"
 """The Ansible variable that overrides a refusal, like mesosctl's option `--accept`."""
 
@@ -62,9 +66,12 @@ class Admission:
     cached_record: Record | None
     """This machine's copy of the record after the survey."""
     packages: Mapping[str, PackageFacts]
-    """The packages that installations will remove, for each host that was checked. No other host may be changed."""
+    """For each host that was checked, the packages that installing the cluster's software will remove.
+
+    A host without a key here has not been checked, and must not be changed.
+    """
     former: Mapping[str, Host]
-    """The selected hosts that have left all groups and still have services of the cluster, by name."""
+    """The hosts within `--limit` that have left the cluster's Ansible groups but still have its services, by name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,6 +87,7 @@ class Gate:
     warn: Callable[[str], None]
     run_id: str
     accepted: Collection[str] = ()
+    """The ids of the refusals that the operator overrides with `mesosctl_accept`."""
     writes: bool = True
     """False in check mode."""
     parallel: int = Options().parallel
@@ -94,8 +102,8 @@ class Gate:
         return self.memory.once("admission", self._admit, is_outdated=lambda known: known.id == outdated)
 
     def load_survey(self, admission: Admission) -> SurveyedRun:
-        """Return the facts on which an admission is based. They are stored apart, as they are large and seldom
-        needed.
+        """Return the facts on which an admission is based. They are stored separately, as they are large and rarely
+        used.
         """
         survey: SurveyedRun = self.memory.within(admission.id).get("survey")
         return survey
@@ -111,12 +119,13 @@ class Gate:
             accepted=Accepted(self.accepted),
             connect=self.connect,
         )
+        # Requests to the masters are sent from the hosts, which are reached over Ansible's connections.
         return replace(context, open_apis=lambda asked: masters.ApisOnHosts(context.with_cluster(asked)))
 
     def _admit(self) -> Admission:
         """Read the cluster and run the safety checks. A refusal is written to the audit log, except in check mode."""
-        # Hosts may have different settings for one cluster, and so separate gates. Only the first may create the
-        # cluster's passwords, so all gates share one lock.
+        # Hosts with different variables have separate gates, even for the same cluster. Only the first gate may create
+        # the cluster's passwords, so all gates share one lock.
         with RunMemory(self.memory.folder).hold_lock("gate"):
             cluster = self.read()
             try:
@@ -153,6 +162,7 @@ class Gate:
         return Admission(
             id=admission_id,
             cluster=survey.cluster,
+            # The component `identity` makes hosts members of the cluster, and so causes a new revision.
             next_record=record.compute_next_revision(survey.cluster, survey.all_facts, ["identity"], write=writes),
             cached_record=read_cached(ClusterState(cluster.state_dir)),
             packages={name: facts.packages for name, facts in survey.facts.items()},
@@ -177,9 +187,10 @@ class Gate:
         }
 
     def _store_local_state(self, cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-        """Store the secrets, the record, the name and the edition of the defaults that the hosts are about to get.
+        """Store on this machine what the hosts are about to get: the secrets, and the cluster's addresses and ids.
 
-        This happens beforehand, because Ansible does not tell an action when the playbook ends.
+        The cluster's name and its *edition* (the version of the default settings that it uses) are saved too. All this
+        happens before the hosts are changed, because Ansible does not tell an action when the playbook ends.
         """
         if cluster.vault:
             if not authority.has_secrets(cluster):
@@ -200,7 +211,10 @@ def _check_limits_of_roles(context: ClusterReader, survey: SurveyedRun, former: 
 
 
 def _announce_side_effects(context: ClusterReader) -> None:
-    """Print the warnings that `bootstrap` shows with its plan, as far as they apply to a playbook."""
+    """Print the warnings that `bootstrap` shows with its plan, as far as they apply to a playbook.
+
+    They are about new members, hosts that are set up without passwords, and overdue work on certificates.
+    """
     _announce_new_members(context)
     if warning := describe_exposure(context):
         context.events.warn(warning)
@@ -211,7 +225,7 @@ def _announce_side_effects(context: ClusterReader) -> None:
 def _report_unreached(context: ClusterReader) -> None:
     """Warn about hosts that did not answer the survey. Raises MesosctlError if none of the selected hosts answered.
 
-    A warning is enough otherwise, because Ansible itself reports a selected host when a task fails to reach it.
+    If some did answer, a warning is enough, because Ansible itself reports a host when a task fails to reach it.
     """
     failures, selected = context.unreachable, [host.name for host in context.limit.hosts]
     if selected and all(name in failures for name in selected):
@@ -226,25 +240,28 @@ def _report_unreached(context: ClusterReader) -> None:
 def _announce_new_members(context: ClusterReader) -> None:
     """Warn about the hosts that are about to join an existing cluster.
 
-    They may be unintended, since a group with a role's name may have another purpose in Ansible's inventory.
+    They may join by mistake: a group such as `zookeeper` in Ansible's inventory may have been meant for something else.
     """
     cluster = context.cluster
     if not (cluster.record and cluster.record.revision):
         return
 
+    # The record knows a member by its *entry*, the address under which the inventory lists it. A member whose entry has
+    # changed is not new.
     known = {*cluster.record.roles, *members.find_new_entries(cluster, context.facts).values()}
     if new := [host.name for host in context.limit.hosts if host.roles and host.entry not in known]:
         context.events.warn(f"{host_list(new, 60)} will join the cluster {cluster.name}")
 
 
 def _refuse_if_locked(context: ClusterReader) -> None:
-    """Raise an error if another run holds this machine's lock, or if another machine has locked a host.
+    """Raise an error if a mesosctl command on this machine holds the cluster's lock, or another machine a host's.
 
-    The tasks lock a host only while one program runs. Without this check, they would meet the other run's lock halfway
-    through the playbook.
+    A task locks its host only while it works there. Without this check, the playbook would run into the other command's
+    lock halfway through.
     """
     lock.refuse_if_locked(context.cluster)
 
+    # Ask each host who holds its lock. `read_lock` and `say_holder` are functions of mesosctl's shell library.
     with context.open_run() as run:
         run.gather()
         answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
@@ -263,6 +280,7 @@ def _refuse_if_locked(context: ClusterReader) -> None:
 def _list_dropped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Host]:
     """Yield the hosts that the record has listed at any time and that the inventory lacks, without their roles."""
     changes = cluster.record.changes if cluster.record else ()
+    # `change.after` has a host's roles after the change, so it is empty if the host has left.
     dropped = (Member(name=change.name, address=change.address, roles=()) for change in changes if not change.after)
     by_name = {member.name: member for member in (*dropped, *members.find_unlisted(cluster, facts))}
 
@@ -282,8 +300,9 @@ def _serves_cluster(cluster_record: Record, facts: Facts) -> bool:
 def _check_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -> Iterator[Problem]:
     """Return refusals for agents that would be cut off from the masters, and that the usual checks have missed.
 
-    There are two cases: a former member that was down when it was dropped, and a host outside `--limit` that loses its
-    agent but keeps other roles. The masters would revoke the agent's credential in both.
+    There are two cases: a former member that was down when it was removed from the inventory, and a host outside
+    `--limit` that loses its agent but keeps other roles. In both cases, the masters would revoke the agent's
+    credential.
     """
     cluster = context.cluster
     selected = {host.name for host in context.limit.hosts}
@@ -298,9 +317,7 @@ def _check_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -
 
 
 def describe_new_secrets(cluster: Cluster) -> str:
-    """Return the notice that tells the operator where a secured cluster's new CA and passwords are, and how to log
-    in.
-    """
+    """Return the notice about a secured cluster's new CA and passwords: where they are, and how to log in."""
     state = ClusterState(cluster.state_dir)
     pages = [("Marathon", Role.MARATHON, cluster.marathon.port), ("Mesos", Role.MASTER, cluster.mesos.master.port)]
     addresses = [

@@ -20,17 +20,23 @@ from mesosctl.resources.program import assemble
 from mesosctl.tasks.ssh.client import KNOWN_HOSTS
 
 PREFERRED = ("ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521", "ssh-rsa")
-"""The order in which mesosctl asks for keys, so that `hosts trust` later stores the same one."""
+"""The key types, in the order in which mesosctl's own SSH client asks for them.
+
+With the same order here, `mesosctl hosts trust` later stores the same key.
+"""
 OWN = """_keys=$(sshd -T 2>/dev/null | sed -n 's/^hostkey //p')
 for _key in ${_keys:-/etc/ssh/ssh_host_*_key}; do
 	if [ -f "$_key.pub" ]; then tell key "$(cat "$_key.pub")"; fi
 done
 """
-"""Shell code that prints the public host keys of the host's own sshd."""
+"""Shell code that prints the public host keys of the host's own sshd. `tell NAME VALUE` prints a named value."""
 KNOWN = (
     f"""sed -n "/^# BEGIN mesosctl nodes$/,/^# END mesosctl nodes$/s/^[^#]/$n known &/p" {KNOWN_HOSTS} 2>/dev/null\n"""
 )
-"""Shell code that prints the lines that mesosctl has written to the host's known_hosts file."""
+"""Shell code that prints the lines that mesosctl has written to the host's known_hosts file.
+
+Each line is printed as `tell` would print a value named `known`. `$n` is a nonce that marks such output.
+"""
 
 
 def read_own_keys(context: ClusterReader) -> dict[str, str]:
@@ -49,8 +55,9 @@ def _pick_preferred_key(answer: PrintedValues) -> str:
 def fill_in_keys(cluster: Cluster, read_keys: Mapping[str, str], execute: Execute) -> Cluster:
     """Return the cluster with host keys filled in for the hosts that have none.
 
-    `read_keys` has the keys that were read in this run, by host name. A host that is missing there keeps the keys that
-    are already in the known_hosts file of the host that `execute` reaches.
+    `read_keys` has the keys that this playbook has read from the hosts, by host name. `execute` runs shell code on the
+    host that is being configured. For a host that is missing from `read_keys`, the keys are taken from the known_hosts
+    file on that host.
     """
     known: list[tuple[str, str]] = []
     if any(not (host.host_keys or read_keys.get(host.name)) for host in cluster.hosts):

@@ -33,16 +33,18 @@ class ActionModule(internals.ConnectionlessAction):
         return {**result, "changed": False, "hosts": hosts, "warnings": playbook.warnings}
 
     def _load_playbook_of_member(self, task_vars: Mapping[str, Any]) -> Playbook:
-        """Return the playbook with the variables of a member of the cluster, or with the task's own if none has
-        settings.
+        """Return a `Playbook` that sees the variables of a member of the cluster.
 
-        The task runs on the inventory's first host, which may be unrelated and lack the cluster's variables.
+        The task runs on the inventory's first host, which may be unrelated and lack the cluster's variables. So the
+        first host of each of the cluster's groups is tried, and only then the task's own host.
         """
         own = Playbook(self, task_vars, "")
         first_members = (own.variables_of(names[0]) for names in own.groups.values() if names)
 
         for host_variables in (*first_members, task_vars):
             templar = internals.create_templar(self, host_variables)
+            # The settings come from mesosctl's inventory file if `common_inventory` has its path, and otherwise from
+            # the variable `mesosctl_cluster` (`variables.SETTINGS`).
             inventory = str(templar.template(host_variables["common_inventory"]) or "")
             if inventory or variables.SETTINGS in host_variables:
                 return Playbook(self, host_variables, inventory)
@@ -61,4 +63,5 @@ def _assign_groups(playbook: Playbook) -> dict[str, list[str]]:
         groups[playbook.ansible_name(cluster, host)] = [MEMBERS, PRESENT_AND_FORMER, *role_groups]
     for host in admission.former.values():
         groups[playbook.ansible_name(cluster, host)] = [PRESENT_AND_FORMER]
+    # A host that Ansible's inventory does not list has no name there.
     return {name: host_groups for name, host_groups in groups.items() if name}

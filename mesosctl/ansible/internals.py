@@ -28,7 +28,7 @@ from mesosctl.errors import MesosctlError
 
 @contextmanager
 def _private_call() -> Iterator[None]:
-    """Raise IncompatibleAnsibleError for an unexpected exception. Ordinary failures of hosts and templates
+    """Turn an unexpected exception into IncompatibleAnsibleError. Ordinary failures of hosts and templates
     propagate.
     """
     try:
@@ -155,15 +155,18 @@ def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> Ac
     templar = create_templar(action, variables)
     engine = getattr(templar, "_engine", templar)  # since ansible-core 2.19
 
-    # Start from the play's context. In the action's, the command line's values have already been replaced by the
-    # address and passwords of the action's own host.
+    # Start from the play's connection settings (its "context"). In the action's copy of them, the command line's values
+    # have already been replaced by the address and passwords of the action's own host.
     base_context = getattr(multiprocessing.current_process(), "_play_context", action._play_context)
     play_context = base_context.set_task_and_variable_override(task=action._task, variables=variables, templar=engine)
     play_context.post_validate(templar=engine)
     play_context.remote_addr = play_context.remote_addr or variables["inventory_hostname"]
 
     class PartialExecutor(TaskExecutor):  # type: ignore[misc]
-        """Has only what the two steps below read. The arguments of the real constructor differ between releases."""
+        """A `TaskExecutor` with only the attributes that `_get_connection` and `_set_connection_options` read.
+
+        It skips the real constructor, whose arguments differ between releases.
+        """
 
         _task = action._task  # overrides what is a read-only property since ansible-core 2.21
         _play_context = play_context
@@ -213,8 +216,9 @@ def remove_remote_folder(action: ActionBase, folder: str) -> None:
 
 @_private_call()
 def filter_log(keep: Callable[[object], bool]) -> Callable[[], None]:
-    """Suppress this process's debug messages, and the verbose ones that `keep` rejects. Return a function to undo
-    it.
+    """Suppress this process's debug messages, and the verbose ones that `keep` rejects.
+
+    Return a function that removes the filter.
     """
     display = Display()  # a singleton
     verbose, debug = display.verbose, display.debug

@@ -24,7 +24,10 @@ from mesosctl.transport.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, ge
 from mesosctl.transport.host_keys import TrustedKeys
 
 GROUPS = {component.role: component.group for component in COMPONENTS if component.role in GIVEN_ROLES}
-"""The Ansible group for each role of a host. The groups have the same names as the Ansible roles."""
+"""The Ansible group for each role that a host can have in the cluster, such as master or agent.
+
+Each group is named after the Ansible role that sets its hosts up.
+"""
 
 
 class AnsibleInventory:
@@ -66,6 +69,7 @@ class AnsibleInventory:
             "ansible_ssh_common_args": shlex.join(self._build_ssh_options(host, endpoint)),
         }
 
+        # The operator's key is the SSH key that mesosctl has generated for this cluster.
         own_key = self._state.operator_key
         if key := ssh.key or (own_key if own_key.exists() else None):
             host_variables["ansible_ssh_private_key_file"] = str(key)
@@ -96,9 +100,11 @@ class AnsibleInventory:
     def known_hosts_lines(self) -> str:
         """Return the trusted keys of all hosts and bastions as the text of a known_hosts file. Raises MesosctlError."""
         trusted = TrustedKeys(self._state.known_hosts)
+        # A dict serves as a set that keeps the order.
         lines: dict[str, None] = {}
         for host in self._cluster.hosts:
             endpoint: SshEndpoint | None = self._endpoints.resolve(host)
+            # Go from the host back through each of its bastions.
             while endpoint:
                 name, stored = known_name(endpoint.address, endpoint.port), trusted.look_up(endpoint)
                 if endpoint.host_key_alias:
@@ -117,13 +123,12 @@ class AnsibleInventory:
         if endpoint.jump:
             options += ["-o", f"ProxyCommand={self._build_proxy_command(host, endpoint.jump)}"]
         elif host.ssh.jump:
+            # The inventory turns off any bastion that ssh_config sets for this host.
             options += ["-o", "ProxyJump=none"]
         return options
 
     def _build_common_options(self, host: Host) -> list[str]:
-        """Return the options for every hop: accept only trusted host keys, and use the host's ssh_config if it has
-        one.
-        """
+        """Return the options for every hop: accept only trusted host keys, and use the host's ssh_config, if any."""
         options = [f"UserKnownHostsFile={self.known_hosts}", "GlobalKnownHostsFile=/dev/null"]
         words = [word for option in (*options, "StrictHostKeyChecking=yes") for word in ("-o", option)]
         return [*words, *(["-F", str(host.ssh.config)] if host.ssh.config else [])]
@@ -158,7 +163,8 @@ class AnsibleInventory:
 def _find_default_keys() -> list[Path]:
     """Return those of OpenSSH's default key files that exist.
 
-    ssh stops trying them once the cluster's key is given, but a bastion or a new host accepts only these.
+    ssh no longer tries the default keys once a key is given explicitly, as the cluster's key is. They must then be
+    listed too, because a bastion or a new host does not accept the cluster's key.
     """
     return [key for name in DEFAULT_KEYS if (key := Path("~/.ssh", name).expanduser()).exists()]
 

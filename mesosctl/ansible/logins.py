@@ -36,6 +36,7 @@ VARIABLES = {
 }
 """The variables that can set each of Ansible's options, in order of precedence."""
 ARGUMENTS = ("ssh_args", "ssh_common_args", "ssh_extra_args")
+"""The options of Ansible that hold extra arguments for the command `ssh`."""
 OVER_SSH = ("ssh", "smart", "paramiko", "paramiko_ssh")
 
 SSH_FLAGS = "46AaCfGgKkMNnqsTtVvXxYyB:b:c:D:E:e:F:I:i:J:L:l:m:O:o:P:p:Q:R:S:W:w:"
@@ -65,7 +66,8 @@ class Login:
     def get_route_settings(self, address: str, shared: Mapping[str, Any]) -> dict[str, Any]:
         """Return the `ssh` settings that are the same for every operator: user, port, and if needed address and jump.
 
-        `address` is the host's address in the cluster. `shared` is `mesosctl_cluster.ssh`, the settings for all hosts.
+        `address` is the host's address in the cluster. `shared` is the Ansible variable `mesosctl_cluster.ssh`, with
+        the settings for all hosts.
         """
         if not self.is_over_ssh:
             user = self._variables.get("ansible_user") or shared.get("user", "root")
@@ -96,8 +98,9 @@ class Login:
             return ""
 
     def find_obstacle(self, ssh: Mapping[str, Any]) -> str:
-        """Return why mesosctl could not log in with the settings `ssh`, and what the user must add, or "" if it
-        could.
+        """Return why mesosctl could not log in with the settings `ssh`, and what the user must add.
+
+        Return "" if nothing is missing.
         """
         if not self.is_over_ssh:
             return "Ansible does not use SSH, but mesosctl does: describe the login in mesosctl_cluster.ssh"
@@ -170,6 +173,7 @@ def _load_ssh_config(path: str) -> SshConfiguration | None:
     try:
         return SshConfiguration(Path(path).expanduser())
     except MesosctlError:
+        # ssh, too, works without ~/.ssh/config. Any other problem with the file is left for ssh to report.
         return None  # ssh does without the user's file, and reports any other problem
 
 
