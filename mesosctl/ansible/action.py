@@ -75,11 +75,12 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         task_vars = task_vars or {}
         with as_task_failure():
             playbook = Playbook(self, task_vars, arguments["inventory"])
-            memory, shows_diff = open_run_memory(), internals.is_diff_mode(self)
+            memory = open_run_memory()  # a store that all tasks of this playbook run share
+            shows_diff = internals.is_diff_mode(self)
             self._require_lockstep(arguments, task_vars)
             applied = self._apply(playbook, arguments, task_vars)
 
-        changed = [step for step in applied.results if step.status in (Status.CHANGED, Status.PENDING)]
+        changed = [outcome for outcome in applied.results if outcome.status in (Status.CHANGED, Status.PENDING)]
         result["warnings"] = playbook.warnings
         if arguments["look"]:
             host = task_vars["inventory_hostname"]
@@ -96,8 +97,14 @@ class ActionModule(ActionBase):  # type: ignore[misc]
     def _require_lockstep(self, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> None:
         """Raise RefusedError if restarts must follow an order, but the play's strategy lets hosts run independently."""
         strategy = internals.get_strategy(self)
-        has_turns = arguments["look"] or arguments["request_restart"] or BEFORE_TURNS & set(arguments["chapters"])
-        if has_turns and strategy.endswith(("free", "host_pinned")) and len(task_vars["ansible_play_batch"]) > 1:
+        restarts_in_order = (
+            arguments["look"] or arguments["request_restart"] or BEFORE_TURNS & set(arguments["chapters"])
+        )
+        if (
+            restarts_in_order
+            and strategy.endswith(("free", "host_pinned"))
+            and len(task_vars["ansible_play_batch"]) > 1
+        ):
             raise RefusedError(
                 f"with the strategy {strategy}, hosts cannot wait for their turn to restart a service",
                 fix="set `strategy: linear` for this play",

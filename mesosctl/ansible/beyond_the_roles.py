@@ -56,21 +56,22 @@ def _check_zookeeper_members(survey: SurveyedRun) -> Iterator[Problem]:
 def _check_marathon_principal(context: ClusterReader) -> Iterator[Problem]:
     """Yield a refusal if Marathon's principal would change while masters run that do not support such a change."""
     cluster, facts = context.cluster, context.facts
-    marathons = tuple(host.name for host in context.limit.hosts if host.has(Role.MARATHON))
-    is_running = any(MASTER in host_facts.running for host_facts in facts.values())
-    if cluster.can(Capability.CHANGE_PRINCIPAL) or not (marathons and is_running):
+    marathon_hosts = tuple(host.name for host in context.limit.hosts if host.has(Role.MARATHON))
+    is_master_running = any(MASTER in host_facts.running for host_facts in facts.values())
+    if cluster.can(Capability.CHANGE_PRINCIPAL) or not (marathon_hosts and is_master_running):
         return
 
     if principal.find_former_principal(cluster, facts) is not None:
         what = "Marathon would get another principal, and Apache's masters would refuse it until all agents restart"
-        yield Problem(NEEDS_BOOTSTRAP, marathons, what, _WITH_BOOTSTRAP, may_be_accepted=True)
+        yield Problem(NEEDS_BOOTSTRAP, marathon_hosts, what, _WITH_BOOTSTRAP, may_be_accepted=True)
 
 
 def _check_lost_hosts(survey: SurveyedRun) -> Iterator[Problem]:
     """Yield a refusal if the cluster blocks lost hosts that Ansible's variables do not list."""
     cluster = survey.cluster
-    if cluster.path.name != variables.SETTINGS:
-        # The playbook reads mesosctl's inventory file, which the commands keep up to date.
+    is_from_ansible_variables = cluster.path.name == variables.SETTINGS
+    if not is_from_ansible_variables:
+        # The playbook reads mesosctl's inventory file, in which mesosctl's commands keep `lost_hosts` up to date.
         return
 
     # `facts.record` tells what a host has stored about its cluster.

@@ -108,8 +108,8 @@ class Part:
 
 def _make_restart_request(service: str) -> Command:
     """Return a resource that does nothing but mark a service as needing a restart."""
-    is_noted = f"[ -e {sh(f'{STATE_DIR}/dirty/{service}')} ]"
-    return Command(name=f"request to restart {service}", check=is_noted, apply="true", notify=(service,))
+    is_marked = f"[ -e {sh(f'{STATE_DIR}/dirty/{service}')} ]"
+    return Command(name=f"request to restart {service}", check=is_marked, apply="true", notify=(service,))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -141,8 +141,8 @@ class HostComponents:
         admission, facts = self._get_admission_and_facts()
         host = admission.cluster.host(self.name)
         # The record is delivered with the component that makes a host a member, which `record.configures` looks for.
-        has_record = record.configures(request.components) and self._may_get_record(admission, host)
-        if has_record and request.mode.write and not _cache_next_record(admission):
+        gets_record = record.configures(request.components) and self._may_get_record(admission, host)
+        if gets_record and request.mode.write and not _cache_next_record(admission):
             # This machine's copy of the record has changed since the survey, so repeat the checks and start over.
             self.gate.get_admission(instead_of=admission)
             return self.apply(request)
@@ -153,7 +153,7 @@ class HostComponents:
             cluster = host_keys.fill_in_keys(cluster, self._read_unknown_host_keys(admission), self.execute)
 
         declared: list[Resource] = []
-        if has_record and admission.next_record:
+        if gets_record and admission.next_record:
             cluster = replace(cluster, record=admission.next_record)
             declared += revision.resources(cluster, admission.next_record, host, facts, configures=True)
         declared += _collect_resources(request.components, cluster, self.name, facts)
@@ -260,8 +260,8 @@ class HostComponents:
         """
         if host.roles & SERVERS:
             self.gate.memory.put("a server has the record", True)
-        surveyed = admission.cluster.record
-        return bool((surveyed and surveyed.revision) or self.gate.memory.get("a server has the record"))
+        surveyed_record = admission.cluster.record
+        return bool((surveyed_record and surveyed_record.revision) or self.gate.memory.get("a server has the record"))
 
     def _read_unknown_host_keys(self, admission: Admission) -> Mapping[str, str]:
         """Return the SSH host keys that mesosctl does not know yet. They are read from the hosts once, for all
@@ -287,8 +287,10 @@ class HostComponents:
         if facts.mesos.logins.uses_shared:
             return True
 
-        left_out = [master for master in cluster.with_role(Role.MASTER) if not memory.get(f"logins of {master.name}")]
-        refusing = masters.find_masters_without_login(self.gate.make_context(cluster, left_out), host)
+        not_updated = [
+            master for master in cluster.with_role(Role.MASTER) if not memory.get(f"logins of {master.name}")
+        ]
+        refusing = masters.find_masters_without_login(self.gate.make_context(cluster, not_updated), host)
         if refusing:
             self.gate.warn(
                 f"The agent of {host.name} was installed but not started, because these masters have no login for it "
@@ -369,10 +371,10 @@ def _cache_next_record(admission: Admission) -> bool:
     """
     cluster, planned = admission.cluster, admission.next_record
     with _lock_state_folder(cluster):
-        is_overtaken = read_cached(ClusterState(cluster.state_dir)) not in (admission.cached_record, planned)
-        if planned and not is_overtaken:
+        has_changed = read_cached(ClusterState(cluster.state_dir)) not in (admission.cached_record, planned)
+        if planned and not has_changed:
             cache.store_record(cluster, planned)
-    return not is_overtaken
+    return not has_changed
 
 
 def _with_tls_phase(cluster: Cluster, facts: Mapping[str, Facts], *, with_next_phase: bool) -> Cluster:

@@ -19,9 +19,12 @@ def login_options(action: ActionBase) -> dict[str, str]:
     options = internals.get_ssh_options(("remote_user", "port", "private_key_file", *ARGUMENTS))
     keywords = internals.get_task_keywords(action, ("connection", "remote_user", "port", "become_method"))
 
-    arguments = internals.get_command_line_options()
-    passwords = {
-        "password": (arguments.get("ask_pass") or arguments.get("connection_password_file")) and ASKED,
-        "become_pass": (arguments.get("become_ask_pass") or arguments.get("become_password_file")) and ASKED,
-    }
+    command_line = internals.get_command_line_options()
+    passwords: dict[str, str] = {}
+    if command_line.get("ask_pass") or command_line.get("connection_password_file"):
+        passwords["password"] = ASKED
+    if command_line.get("become_ask_pass") or command_line.get("become_password_file"):
+        passwords["become_pass"] = ASKED
+
+    # If several sources set an option, the last of them wins.
     return {name: str(value) for source in (options, keywords, passwords) for name, value in source.items() if value}

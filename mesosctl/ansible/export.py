@@ -66,15 +66,15 @@ class ActionModule(internals.ConnectionlessAction):
         which `text` would drop.
         """
         try:
-            present = path.read_text() if path.exists() else ""
-            if present and not present.startswith(HEAD):
+            old_text = path.read_text() if path.exists() else ""
+            if old_text and not old_text.startswith(HEAD):
                 raise MesosctlError(
                     "the file was not written by this playbook, so it was left unchanged", where=str(path)
                 )
-            require_lost_hosts(path, present, text)
+            require_lost_hosts(path, old_text, text)
 
-            if text != present and not internals.is_check_mode(self):
+            if text != old_text and not internals.is_check_mode(self):
                 path.write_text(text)
         except OSError as error:
             raise MesosctlError(f"{path} cannot be written: {error.strerror}") from None
-        return text != present
+        return text != old_text

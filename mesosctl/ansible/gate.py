@@ -206,7 +206,9 @@ def _check_limits_of_roles(context: ClusterReader, survey: SurveyedRun, former: 
     """Raise RefusedError for what `bootstrap` can do safely, and the tasks of a playbook cannot."""
     refuse(beyond_the_roles.find_refusals(context, survey), context.accepted)
     refuse(_check_former_agents(context, former), context.accepted)
-    if implicit.is_possible(context):
+    may_upgrade_hosts = implicit.is_possible(context)
+    if may_upgrade_hosts:
+        # A rollback of the upgrade could not undo a simultaneous change to a newer edition of the default settings.
         refuse(edition.check_before_upgrade(context.cluster, context.facts), context.accepted)
 
 
@@ -267,7 +269,7 @@ def _refuse_if_locked(context: ClusterReader) -> None:
         answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
     holders = {name: Holder.parse(text) for name, answer in answers.items() if (text := answer.first("held_by"))}
 
-    this_machine = lock.make_host_lock(context.cluster, "", ACTION, 0).control_machine
+    this_machine = lock.make_host_lock(context.cluster, run_id="", action=ACTION, seconds=0).control_machine
     foreign_holders = {
         name: holder
         for name, holder in holders.items()
@@ -319,10 +321,10 @@ def _check_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -
 def describe_new_secrets(cluster: Cluster) -> str:
     """Return the notice about a secured cluster's new CA and passwords: where they are, and how to log in."""
     state = ClusterState(cluster.state_dir)
-    pages = [("Marathon", Role.MARATHON, cluster.marathon.port), ("Mesos", Role.MASTER, cluster.mesos.master.port)]
+    web_uis = [("Marathon", Role.MARATHON, cluster.marathon.port), ("Mesos", Role.MASTER, cluster.mesos.master.port)]
     addresses = [
         f"{title} at https://{endpoint(host.address, port)}/"
-        for title, role, port in pages
+        for title, role, port in web_uis
         for host in cluster.with_role(role)[:1]
     ]
     return (

@@ -38,8 +38,8 @@ class ActionModule(internals.ConnectionlessAction):
         The task runs on the inventory's first host, which may be unrelated and lack the cluster's variables. So the
         first host of each of the cluster's groups is tried, and only then the task's own host.
         """
-        own = Playbook(self, task_vars, "")
-        first_members = (own.variables_of(names[0]) for names in own.groups.values() if names)
+        of_task_host = Playbook(self, task_vars, "")
+        first_members = (of_task_host.variables_of(names[0]) for names in of_task_host.groups.values() if names)
 
         for host_variables in (*first_members, task_vars):
             templar = internals.create_templar(self, host_variables)
@@ -48,7 +48,7 @@ class ActionModule(internals.ConnectionlessAction):
             inventory = str(templar.template(host_variables["common_inventory"]) or "")
             if inventory or variables.SETTINGS in host_variables:
                 return Playbook(self, host_variables, inventory)
-        return own
+        return of_task_host
 
 
 def _assign_groups(playbook: Playbook) -> dict[str, list[str]]:

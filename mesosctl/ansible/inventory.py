@@ -70,8 +70,8 @@ class AnsibleInventory:
         }
 
         # The operator's key is the SSH key that mesosctl has generated for this cluster.
-        own_key = self._state.operator_key
-        if key := ssh.key or (own_key if own_key.exists() else None):
+        operator_key = self._state.operator_key
+        if key := ssh.key or (operator_key if operator_key.exists() else None):
             host_variables["ansible_ssh_private_key_file"] = str(key)
         if ssh.password:
             host_variables["ansible_password"] = _build_secret_lookup(self._cluster, ssh.password)
@@ -143,10 +143,10 @@ class AnsibleInventory:
         if bastion.jump:
             inner_command = self._build_proxy_command(host, bastion.jump)
 
-        own_key = self._state.operator_key
+        operator_key = self._state.operator_key
         keys = [identity.path for identity in bastion.identities]
-        if not keys and own_key.exists():
-            keys = [own_key, *_find_default_keys()]
+        if not keys and operator_key.exists():
+            keys = [operator_key, *_find_default_keys()]
 
         options = [
             "BatchMode=yes",
