@@ -32,6 +32,7 @@ def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
     current_amounts = parse_amounts(facts.mesos.agent.flags.get("resources", "")) if facts and facts.mesos.agent else {}
 
     def get_measured_size(path: str) -> int:
+        """Return the megabytes of the file system that holds `path`, or 0 if the host has not reported them."""
         return facts.disks[path].size if facts and path in facts.disks else 0
 
     def keep_current_size(name: str, megabytes: int) -> int:
@@ -48,14 +49,16 @@ def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
     entries = [_make_resource_json(name, value) for name, value in resources.items()]
     for disk in agent.disks:
         size = disk.size or keep_current_size(_format_disk_name(disk), get_measured_size(disk.path))
+        # For example, {"type": "MOUNT", "mount": {"root": "/mnt/db"}}.
         source = {"type": disk.type.name, str(disk.type): {"root": disk.path}}
         entries.append(_make_resource_json("disk", str(size)) | {"disk": {"source": source}})
     return json.dumps(entries, separators=(",", ":"))
 
 
 def parse_amounts(text: str) -> dict[str, str]:
-    """Parse a flag of either form into the value of each resource. A data disk has a name like `disk (mount
-    /mnt/db)`.
+    """Parse the flag, as JSON or as `name:value;…`, into the value of each resource by name.
+
+    A data disk gets a name like `disk (mount /mnt/db)`.
     """
     try:
         return dict(map(parse_resource_json, json.loads(text)))

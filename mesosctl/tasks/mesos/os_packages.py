@@ -36,6 +36,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not isinstance(cluster.distribution, MesosPackages):
         return [_remove_repository(facts)]
 
+    # The packages, repository and key that the inventory lists, or else Clusterd's for this operating system.
     source = clusterd.resolve_packages(cluster.distribution, facts)
     packages = Packages(
         names=source.packages,
@@ -61,13 +62,14 @@ def _apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
 
     key_path = ""
     if key_url:
-        # The name depends on the address, so that a new address fetches a new key.
+        # The file's name depends on the key's URL, so that a new URL fetches a new key.
         key_path = f"{KEYS}{hashlib.sha256(key_url.encode()).hexdigest()[:8]}.asc"
         revert = f"rm -f {KEYS}*.asc"
         desired.append(
             install_signing_key(cluster, KEY_NAME, address=key_url, path=key_path, revert=revert, renews=True)
         )
 
+    # The template is chosen by the file's path. Notifying `apt-lists` makes the next installation run `apt-get update`.
     content = render(SOURCES, address=url, gpg_key=key_path)
     return [*desired, File(path=SOURCES, content=content, notify=("apt-lists",))]
 

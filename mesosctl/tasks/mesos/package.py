@@ -34,7 +34,7 @@ TITLE = "Mesos' programs"
 HOME = "/opt/mesos"
 CURRENT = f"{HOME}/current"
 MARATHON_RELEASE = f"{HOME}/marathon"
-"""In a cluster with Apache Mesos, the symlink to the bundled release from which Marathon and the ingress run."""
+"""In a cluster with Apache Mesos, the symlink to the bundled release that runs Marathon and the ingress proxy."""
 LINKER = "/etc/ld.so.conf.d/mesos.conf"
 """The file that tells the linker where libmesos.so is. Only Debian-based systems search /usr/local/lib by default."""
 
@@ -47,14 +47,14 @@ LIBRARIES = {
 
 
 class ReleasePart(NamedTuple):
-    """The part of a release that is linked into one folder."""
+    """The files of a release that are linked into one target folder: the prefix, or Marathon's home."""
 
     source: str
     """The directory in the release that the links point into."""
     items: str
     """The glob patterns of the files to link, relative to `source` and separated by spaces."""
     folders: str
-    """The subdirectories of the target folder in which the links are, separated by spaces."""
+    """The subdirectories of the target folder that hold the links, separated by spaces."""
 
 
 MESOS = ReleasePart(
@@ -127,6 +127,7 @@ def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
     """
     source, services = cluster.distribution, runtime_programs.services_of(host)
     platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
+    # A `Bundle` is a release as a tarball. The bundled runtime is packed once for each platform (CPU, libc and Python).
     bundled = cluster.bundles.get(platform) if platform else None
     if source == "bundled":
         return _install_bundled_release(bundled, CURRENT, services) if bundled else []
@@ -137,6 +138,7 @@ def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
     if isinstance(source, MesosTarball):
         tarball = Bundle(locate_tarball(cluster, source.file), source.sha256, source.version)
         return [*_install_release(tarball, CURRENT, services), *for_marathon]
+    # Mesos comes from OS packages or is preinstalled, so an earlier `current` link is removed.
     return [FileReverted(path=CURRENT, notify=services), *for_marathon]
 
 
@@ -182,15 +184,18 @@ def link_programs(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def _install_bundled_release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
     """Return the resources for a release of the bundled runtime, which the host also compiles to bytecode.
 
-    The host compiles it while it waits for the later stages of the run. Uploading bytecode instead would make the
-    release depend on the Python of the machine that runs mesosctl.
+    The host compiles it in the background, while mesosctl goes on with its next steps. Uploading bytecode instead would
+    make the release depend on the Python of the machine that runs mesosctl.
     """
     precompile = f"lib/mesosctl/bin/python3 -I -m mesosctl.runtime.precompile {' '.join(services)}"
     return _install_release(bundle, link, services, warm_up=precompile)
 
 
 def _install_release(bundle: Bundle, link: str, services: tuple[str, ...], warm_up: str = "") -> list[Resource]:
-    """Return the resources that unpack a release and point `link` to it. `services` restart when the link changes."""
+    """Return the resources that unpack a release and point `link` to it.
+
+    `services` restart when the link changes. `warm_up` is a shell command that runs in the background after unpacking.
+    """
     return [
         Archive(source=bundle.path, sha256=bundle.sha256, path=f"{HOME}/{bundle.name}", warm_up=warm_up),
         Link(path=link, target=bundle.name, notify=services),
@@ -207,6 +212,8 @@ def _link_release_part(
     `must_exist`, the resource fails if the release has none of these files. `is_apache` means that the release is
     Apache Mesos: its own start scripts are not linked, and links to its libraries are kept.
     """
+    # `link_scripts` holds shell fragments. WANTED defines the function `wanted`, which prints the files that should
+    # have a link, and PLACED defines `placed`, which prints the existing links. `others` adjusts the list of `wanted`.
     others = link_scripts.NO_SCRIPTS + link_scripts.LINKED_LIBRARIES.format(prefix=sh(prefix)) if is_apache else ""
     values = {**part._asdict(), "prefix": sh(prefix), "others": others}
 
@@ -214,6 +221,7 @@ def _link_release_part(
     if must_exist:
         check += ' && [ -n "$(placed)" ]'
 
+    # To apply, remove all links and create them anew (PLACE). REFRESH runs ldconfig.
     remove = link_scripts.PLACED + link_scripts.REMOVE
     refresh = link_scripts.REFRESH if is_apache else ""
     return FileCommand(
@@ -227,9 +235,10 @@ def _link_release_part(
 def _supply_libraries(prefix: str) -> Command:
     """Return the resource that ensures that Apache Mesos finds its shared libraries, before any service is started.
 
-    It links those that the release brings and the system lacks. If some are still missing, it fails with all their
-    names.
+    It links the libraries that the release contains and the system lacks. If some are still missing, it fails and lists
+    them.
     """
+    # The shell function `lacking` prints the libraries that Mesos' programs cannot find.
     missing = link_scripts.MISSING.format(prefix=sh(prefix))
     supply = link_scripts.SUPPLY.format(prefix=sh(prefix), source=CURRENT)
     return Command(

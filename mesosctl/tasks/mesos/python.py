@@ -22,7 +22,7 @@ OLDEST = (3, 11)
 RHEL_PACKAGES = ("python3.12", "python3.11")
 """The Python packages that RHEL 8 and 9 offer. Red Hat retired python3.11 in May 2026."""
 PYTHON_312_SINCE = {8: 10, 9: 4}
-"""The first minor release that has python3.12, by major release."""
+"""For each major release of RHEL, the first minor release that has python3.12: 8.10 and 9.4."""
 
 
 class Python(NamedTuple):
@@ -44,8 +44,8 @@ def runs_mesos(host: Host) -> bool:
 def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Return whether mesosctl installs the bundled runtime on a host.
 
-    The bundled Marathon and ingress are also used with other distributions of Mesos, unless the operator has supplied a
-    Marathon. A tarball that itself contains the bundled runtime needs no second copy.
+    The bundled Marathon and ingress (a reverse proxy for apps) are also used with other distributions of Mesos, unless
+    the operator has supplied a Marathon. A tarball that itself contains the bundled runtime needs no second copy.
     """
     source = cluster.distribution
     if source == "bundled":
@@ -62,9 +62,10 @@ def has_own_marathon(cluster: Cluster, host: Host, facts: Facts) -> bool:
 
 
 def choose_python(facts: Facts) -> Python | None:
-    """Return the interpreter for the runtime, or None if the host has no suitable one and its OS has no such package.
+    """Return the interpreter for the runtime, or None if no suitable Python is installed or available as an OS package.
 
-    The first installed interpreter that is new enough is preferred.
+    The first installed interpreter that is new enough is preferred. If it comes from a known OS package, the result
+    names that package.
     """
     packaged = _find_packaged_python(facts)
     for python in _list_usable_pythons(facts):
@@ -119,9 +120,12 @@ def _find_packaged_python(facts: Facts) -> Python | None:
     if _is_rhel_8_or_9(facts):
         # An old minor release of RHEL may be pinned to its own repositories, which lack python3.12.
         is_old = minor.isdigit() and int(minor) < PYTHON_312_SINCE[release]
+        # `offered_python` is set in an offline installation. It is the package that the operator's offline bundle
+        # contains.
         package = facts.offered_python or ("python3.11" if is_old else "python3.12")
         return Python(f"/usr/bin/{package}", (3, int(package.rpartition(".")[2])), package)
 
+    # Each table maps a release of the operating system to the x of its Python 3.x. Release 2023 is Amazon Linux.
     if facts.os_id == "debian":
         python_minor = {12: 11, 13: 13}.get(release)
         package = "python3"

@@ -19,10 +19,12 @@ from mesosctl.tasks.mesos.python import runs_mesos
 TITLE = "Releases of Mesos"
 
 FORMER_LINK, FORMER_MARATHON = kept_copy(CURRENT), kept_copy(MARATHON_RELEASE)
-"""Links to the releases from before an upgrade, until it is finalized."""
+"""Symlinks to the releases from before an upgrade. They exist until the operator finalizes the upgrade."""
 
-# Defines the shell function `outdated`, which prints the releases that can be removed. Its first loop is a shortcut for
-# most hosts: nothing can be outdated unless there are at least two releases besides the current one.
+# Defines the shell function `outdated`, which prints the releases that can be removed. Every unpacked release contains
+# the marker file .mesosctl-archive. The first loop is a shortcut for most hosts: nothing can be outdated unless there
+# are at least two releases besides the current one. The pipeline lists the releases, newest first, and drops those to
+# keep: the ones in use, the previous one (`sed 1d`), those from before an upgrade, and any that a process runs from.
 _OUTDATED = f"""\
 outdated() {{
 	others=0
@@ -38,16 +40,18 @@ outdated() {{
 }}
 """
 _DROP = """remove_unpacked {release} && forget - "created "{release} && ascend - {release}"""
-"""Deletes a release, and its entry in the host's manifest of what mesosctl has created.
+"""Deletes a release, and its line in the host's manifest of what mesosctl has created.
 
-The shell functions are defined at the top of every script that mesosctl runs on a host.
+`forget` deletes the line, and `ascend` deletes parent folders that have become empty. These shell functions are defined
+at the top of every script that mesosctl runs on a host.
 """
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resource that removes old releases, unless the host runs Marathon.
 
-    Marathon is the last service to restart, so on its hosts the old releases are removed together with that later step.
+    Marathon is the last service to restart. On its hosts, the old releases are therefore removed later, after that
+    restart.
     """
     if host.has(Role.MARATHON) or not runs_mesos(host):
         return []
@@ -64,8 +68,9 @@ def remove_outdated_releases() -> Command:
 
 
 def all_releases() -> Command:
-    """Return a resource that stands for all releases. It is only for removing them, after the links into them are
-    gone.
+    """Return a resource whose revert deletes all releases. It is never applied.
+
+    Revert it only after the symlinks into the releases have been removed.
     """
     drop = _DROP.format(release="${mark%/*}")
     links = "; ".join(_DROP.format(release=link) for link in (CURRENT, MARATHON_RELEASE))

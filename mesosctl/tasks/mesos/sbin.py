@@ -3,6 +3,10 @@
 Builds made with autotools use `sbin`, and builds made with CMake, such as Clusterd's, use `bin`. With the links,
 systemd units, start scripts and checks need to know only one place. Each link is recorded in the host's manifest of
 what mesosctl has created, so that only those links are removed later.
+
+The commands use shell functions that mesosctl defines on the host. `record`, `recorded` and `forget` add, find and
+delete a line of the manifest. `parents` creates the folders above a path, and `ascend` deletes them once they are
+empty.
 """
 
 from __future__ import annotations
@@ -27,7 +31,7 @@ def link_programs(prefix: str) -> Command:
 
 
 def all_links(prefix: str) -> Command:
-    """Return a resource that stands for the links that `link_programs` has created. It is only for removing them."""
+    """Return a resource whose revert deletes the links that `link_programs` has created. It is never applied."""
     remove = 'rm "$path" && forget - "linked $path" && ascend - "$path" || exit 1'
     return Command(
         name=_format_resource_name(prefix),

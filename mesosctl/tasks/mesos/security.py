@@ -1,12 +1,17 @@
 """Builds the files and flags for authentication, authorization and TLS of Mesos masters and agents.
 
 Credentials are JSON files with mode 0600, as "Authentication" and "SSL" in Apache Mesos' documentation describe. A
-master gets all credentials of the inventory. An agent gets its own, and also those of the operators, unless it has
-their hashes in a login file (see the module `logins`). The key with which an agent signs its executors' tokens is
-created on its host and never leaves it.
+master gets all credentials of the inventory. An agent gets its own credential and, unless it has a login file, those of
+the operators. The key with which an agent signs its executors' tokens is created on its host and never leaves it.
 
-`cluster.vault` holds the secrets that mesosctl generates for a cluster with `secure: true`. While they are being
-rotated, it has two *generations* of them. `cluster.moving` is true while an open cluster is being secured.
+Words used here:
+
+- A *login file* lists accounts with hashes of their passwords, and is reread without a restart. Only mesosctl's own
+  implementation of Mesos supports it. `logins.are_used` tells whether a cluster has such files.
+- `cluster.vault` holds the secrets that mesosctl generates for a cluster with `secure: true`.
+- A *generation* is one set of those secrets. During a rotation the vault has two, and the first is the one in use.
+- `cluster.moving` is true while a cluster that had no security is being secured.
+- `cluster.can(...)` tells whether the cluster's implementation of Mesos supports a feature.
 """
 
 from __future__ import annotations
@@ -38,8 +43,9 @@ READ_BY = {
 SEEDS = "seeds.json"
 """A file on masters from which `mesosctl recover secrets` derives the agents' passwords again. No service reads it."""
 REVOKED = "revoked-certificates"
-"""The file with the fingerprints of removed hosts' certificates. mesosctl's own runtime reads it at every
-connection.
+"""The file with the fingerprints of removed hosts' certificates.
+
+mesosctl's own implementation of Mesos reads it at every connection.
 """
 SECRET = frozenset({"credentials", "credential", "http_credentials", "key.pem", SEEDS})
 """The files that hold keys or passwords."""
@@ -84,7 +90,8 @@ def _build_master_files(cluster: Cluster, authentication: Authentication) -> dic
     """Return a master's file of credentials and, if the cluster uses login files, the file `SEEDS`."""
     credentials, vault = {**_select_operator_credentials(authentication), **authentication.credentials}, cluster.vault
     if logins.agents_have_own_credentials(cluster):
-        # The shared agent credential goes into the login file instead, from which it can be removed without a restart.
+        # The credential that all agents used to share goes into the login file instead, from which it can be removed
+        # without a restart.
         del credentials[AGENT]
     contents = {"credentials": _format_credentials_file(cluster, credentials)}
 
@@ -101,6 +108,7 @@ def _build_agent_files(cluster: Cluster, authentication: Authentication, host: H
     principal, contents = agent_principal(host.name), {}
     passwords = cluster.vault.derive_passwords(principal) if cluster.vault and logins.are_used(cluster) else ()
 
+    # `shared_login.agents` are the hosts that still have to use the credential that all agents once shared.
     if logins.agents_have_own_credentials(cluster) and host.name not in cluster.shared_login.agents:
         contents["credential"] = json.dumps({"principal": principal, "secret": passwords[0]})
     elif authentication.agents:
@@ -109,8 +117,8 @@ def _build_agent_files(cluster: Cluster, authentication: Authentication, host: H
         )
 
     if authentication.operators != "none":
-        # If login files are used, this file only lets the host read its own agent's metrics. The password is valid for
-        # the metrics of no other host.
+        # If login files are used, `http_credentials` only lets the host read its own agent's metrics, with a password
+        # that no other agent accepts. Otherwise it holds the credentials of the administrators.
         metrics_credentials = [{"principal": METRICS, "secret": password} for password in passwords]
         contents["http_credentials"] = (
             _dump_credentials(metrics_credentials)
@@ -233,8 +241,9 @@ def tls_variables(cluster: Cluster, directory: str) -> dict[str, str]:
         environment["LIBPROCESS_SSL_REVOKED_FILE"] = f"{directory}/{REVOKED}"
     if tls.ca:
         environment |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/ca.pem", "LIBPROCESS_SSL_VERIFY_SERVER_CERT": "true"}
-        # The certificate of a host that is configured by name contains no IP address. Checking the masters is enough,
-        # because agents are configured by name only if a master is.
+        # The certificate of a host that is configured by name contains no IP address. So IP addresses are verified only
+        # if all hosts are configured by address. It is enough to look at the masters, because agents are configured by
+        # name only if a master is.
         masters = cluster.with_role(Role.MASTER)
         if masters and all(is_address(host.address) for host in masters):
             environment["LIBPROCESS_SSL_VERIFY_IPADD"] = "true"
@@ -258,6 +267,8 @@ def executor_key(cluster: Cluster, host: Host, directory: str, facts: Facts) -> 
     if has_moved:
         new_key = f"{{ cat {sh(present_flag.removeprefix('file://'))} 2>/dev/null || {new_key}; }}"
 
+    # `record` and `forget` add and delete a line in the host's manifest of what mesosctl has created. `ascend` deletes
+    # parent folders that have become empty.
     file, manifest_line = sh(path), sh(f"created {path}")
     return FileCommand(
         name=f"key {path}",

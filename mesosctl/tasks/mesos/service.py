@@ -2,7 +2,8 @@
 
 Nothing here touches a host. The first half of the module returns resources, which describe a host's desired state:
 systemd units or init scripts, and the services themselves. The units start the programs through a launcher script that
-reads the environment files, so they work for every distribution of Mesos.
+reads the environment files, so they work for every distribution of Mesos. A *program* is `mesos-master` or
+`mesos-agent`, and `Facts` is what a host has reported about itself.
 
 The second half returns shell commands for readiness checks and for `mesosctl status`. They use endpoints such as
 `/redirect` and `/metrics/snapshot`, which Apache Mesos describes in docs/endpoints. "Bundled" refers to mesosctl's own
@@ -41,7 +42,7 @@ STOP_TASKS_SECONDS = 360
 """How long a shutdown of the host waits for the agent. The agent gives its tasks at most 300 seconds to stop."""
 MASTER, AGENT = PROGRAMS[Role.MASTER], PROGRAMS[Role.AGENT]
 RUN_COMMANDS = "run commands on the agents as root"
-"""Words for warnings: what anyone can do if a master, an agent or Marathon requires no credentials."""
+"""A phrase for security warnings. It says what anyone can do if a master, agent or Marathon requires no credentials."""
 READY_TIMEOUT = 300
 """How many seconds a started master may take to learn who leads, or a started agent to register."""
 
@@ -55,12 +56,14 @@ class MesosUnit(NamedTuple):
     directories: tuple[str, ...]
     """The directories whose file systems must be mounted before the service starts."""
     mount_points: tuple[str, ...]
-    """The mount points of data disks. The service starts only if all are mounted, or a database would find its volume
-    empty.
+    """The mount points of data disks.
+
+    The service starts only if all are mounted. Otherwise a database would find its volume empty.
     """
     control_group: str
     """The cgroup that is created before each start of the agent, or "" for none."""
     controllers: str
+    """The controllers to enable in that cgroup, such as `+cpu +memory`."""
     stops_tasks: bool
     """Whether the unit also starts `TASKS_UNIT`, which stops the tasks when the host shuts down."""
 
@@ -120,7 +123,7 @@ def _stops_tasks(cluster: Cluster, host: Host) -> bool:
 def _shutdown_files(cluster: Cluster, host: Host) -> list[Resource]:
     """Return the unit and the script that make the agent stop its tasks when the host shuts down.
 
-    That unit starts together with the agent. On a host that does not need them, both files are removed.
+    The unit is started together with the agent. On a host that does not need the two files, both are removed.
     """
     if not _stops_tasks(cluster, host):
         return [FileReverted(path=STOP_TASKS), FileReverted(path=TASKS_UNIT)]
@@ -171,7 +174,8 @@ def _remove_service(program: str, facts: Facts) -> list[Resource]:
         FileReverted(path=_unit_path(program, facts)),
     ]
 
-    # Tasks outlive an agent that is merely stopped, so they have to be stopped first.
+    # Tasks outlive an agent that is merely stopped, so they have to be stopped first. `facts.enabled` lists the
+    # services that mesosctl has enabled on the host.
     if program == AGENT and AGENT in facts.enabled:
         functions = task_functions(facts)
         name = f"tasks of {AGENT} have ended"
@@ -180,7 +184,10 @@ def _remove_service(program: str, facts: Facts) -> list[Resource]:
 
 
 def task_functions(facts: Facts) -> str:
-    """Return the shell functions of end_tasks.sh, set up for the agent that is now configured on the host."""
+    """Return shell code that defines `agent_has_work` and `end_agent`, which kills the agent and its tasks.
+
+    The functions are set up for the agent that is now configured on the host.
+    """
     script = without_comments(importlib.resources.files(__package__).joinpath("end_tasks.sh").read_text())
     return f"manager={facts.init} work_dir={sh(''.join(work_dir(facts.mesos.agent)))}\n{script}"
 
@@ -221,8 +228,9 @@ def build_registration_check(cluster: Cluster, host: Host) -> str:
     """Return a shell command that succeeds once the host's agent is registered with the leading master.
 
     An Apache Mesos agent reports that it is registered as soon as it has found a master, even if that master refuses
-    it. So the command also asks the masters. It skips this if the cluster uses login files: the host then has no
-    credential for the masters, and its agent is the bundled one, whose report is reliable.
+    it. So the command also asks the masters. It does not ask them in a secured cluster of the bundled runtime
+    (`logins.are_used`). There the host has no credential for the masters' API, and the bundled agent's own report is
+    reliable.
     """
     agent_check = f"""{build_agent_metrics_query(cluster, host)} | grep -q '"slave/registered":1'"""
     if logins.are_used(cluster):
@@ -236,9 +244,11 @@ def _build_masters_check(cluster: Cluster, work_dir: str) -> str:
 
     The command reads the agent's id from `work_dir`, and asks each master about that agent only, because the list of
     all agents is long. Masters that do not lead answer with a redirect. A drained agent is never `active`, so
-    `deactivated` counts too. So does a response of 401 or 403: if the masters reject the host's credential, the agent's
-    own report has to do.
+    `deactivated` also counts as connected. The command also succeeds on a response of 401 or 403: if the masters reject
+    the host's credential, only the agent's own report is left to go by.
     """
+    # The queries run on the agent's host, so they use the agent's file of credentials. Its path is the same on all
+    # agents.
     flags = agent_flags(cluster, cluster.with_role(Role.AGENT)[0])
     agent_id = f'"$(basename "$(readlink {sh(work_dir)}/meta/slaves/latest)")"'
     agent_credentials = {"http_credentials": flags.get("http_credentials", "")}
@@ -287,10 +297,10 @@ def work_dir(program: Configured | None) -> tuple[str, ...]:
 
 
 def build_leadership_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that prints `leader` or `follower` for the host's master, or nothing if it knows no
-    leader.
+    """Return a shell command that prints `leader` or `follower` for the host's master.
 
-    The command looks at where `/redirect` points, which is always the leader.
+    The command looks at where `/redirect` points, which is always the leader. It prints nothing if the master knows no
+    leader.
     """
     flags = master_flags(cluster, host)
     own = re.escape(_advertised_endpoint(flags))
@@ -341,7 +351,7 @@ def build_agents_query(cluster: Cluster, host: Host) -> str:
 
 
 def build_master_set_aside_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that prints the registry records that the host's master cannot read."""
+    """Return a shell command that prints the registry records that the host's master has set aside as unreadable."""
     return _build_get_command(master_flags(cluster, host), "/set-aside", "credentials")
 
 
@@ -356,16 +366,18 @@ def build_agent_metrics_query(cluster: Cluster, host: Host) -> str:
 
 
 def build_agent_set_aside_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that prints the response of the host's bundled agent to `/set-aside`."""
+    """Return a shell command that prints the volumes that the host's bundled agent cannot use, and the resources it
+    lacks.
+    """
     return _build_get_command(agent_flags(cluster, host), "/set-aside", "http_credentials")
 
 
 def _build_get_command(flags: Mapping[str, str], path: str, credentials: str = "") -> str:
-    """Return a shell command that sends a GET to the program with these flags, and prints the response with its
-    headers.
+    """Return a shell command that sends a GET to the program with these flags, and prints the headers and the body.
 
-    `credentials` is the name of the flag that points to a file of credentials. If the program requires a login, the
-    command reads one from that file on the host, so that the password appears on no command line.
+    `credentials_flag` is the name of the flag that points to a file of credentials. If the program requires
+    authentication, the command reads a credential from that file on the host, so that the password appears on no
+    command line.
     """
     file = flags.get(credentials, "").removeprefix("file://")
     needs_login = file and is_on(flags, "authenticate_http_readonly")
@@ -387,8 +399,9 @@ _CREDENTIAL = "; ".join(
         make_basic_auth_command('"$name:$secret"'),
     )
 )
-"""Bash commands that turn the first credential in `$file` into an Authorization header. The file is JSON or plain
-lines.
+"""Bash commands that turn the first credential in `$file` into an Authorization header.
+
+The file is JSON, or has lines of the form `NAME SECRET`.
 """
 
 

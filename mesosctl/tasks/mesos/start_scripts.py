@@ -30,8 +30,9 @@ LIBRARY = "lib/mesosctl/deploy.sh"
 
 
 def install_scripts(prefix: str) -> list[File]:
-    """Return the resources that write the scripts. Any of Apache's that they overwrite come back with
-    `revert_scripts`.
+    """Return the resources that write the scripts.
+
+    If they overwrite scripts of Apache Mesos, `revert_scripts` restores those.
     """
     return [
         File(path=f"{prefix}/{LIBRARY}", content=_read_bundled_file(LIBRARY)),

@@ -1,5 +1,6 @@
-"""Tells whether a Mesos tarball contains Apache Mesos or the bundled runtime, mesosctl's own implementation of
-Mesos.
+"""Tells whether a Mesos tarball contains Apache Mesos or the bundled runtime.
+
+The bundled runtime is mesosctl's own implementation of Mesos.
 """
 
 from __future__ import annotations
@@ -23,10 +24,9 @@ def detect_runtime(cluster: Cluster, source: MesosTarball) -> str:
 
 @functools.lru_cache(maxsize=8)
 def _inspect_tarball(path: Path, changed: float) -> str:
-    """Return `BUNDLED` if the tarball's mesos-master is a script that starts mesosctl's runtime, and otherwise
-    `APACHE`.
+    """Return `BUNDLED` if the tarball's mesos-master is a script that starts mesosctl's runtime, or else `APACHE`.
 
-    The modification time `changed` is only part of the cache key, so that a replaced file is read again.
+    `modified_at` is only part of the cache key, so that a replaced file is read again.
     """
     try:
         with tarfile.open(path) as archive:

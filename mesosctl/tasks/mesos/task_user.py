@@ -19,18 +19,21 @@ GROUP_ACCOUNT = "mesosctl group account"
 def resources(cluster: Cluster, host: Host) -> list[Resource]:
     """Return the resources that create the task account on an agent's host.
 
-    The two commands in the list do nothing when they are applied. They delete the accounts when mesosctl reverts them.
+    The two `Command` resources in the list do nothing when they are applied. They delete the accounts when mesosctl
+    undoes its changes to the host (a revert).
     """
     name = cluster.hardening.task_user
     if not (name and host.has(Role.AGENT)):
         return []
 
+    # The host's manifest lists what mesosctl has created. The shell functions `recorded` and `forget` find and delete a
+    # line in it.
     manifest_line = sh(f"user {name}")
     agent = cluster.agent(host)
     data_dirs = " ".join(map(sh, (agent.work_dir, *(disk.path for disk in agent.disks))))
 
-    # The account is kept while it owns volumes. If it were created again it could get another uid, and would not own
-    # them.
+    # The account is kept while it owns volumes. If it were deleted and created again, it could get another uid and lose
+    # access to the volumes.
     find_owned_files = f"find {data_dirs} -maxdepth 4 -user {sh(name)} 2>/dev/null"
     removal = Command(
         name=f"account {name}",
