@@ -43,8 +43,10 @@ def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
         return max(megabytes, int(float(current_amounts.get(name, 0))))
 
     resources = dict(agent.resources)
-    if not any(name.partition("(")[0] == "disk" for name in resources):
-        resources["disk"] = str(keep_current_size("disk", _offered_part(get_measured_size(agent.work_dir))))
+    lists_work_dir_disk = any(name.partition("(")[0] == "disk" for name in resources)  # `disk` or `disk(ROLE)`
+    if not lists_work_dir_disk:
+        offered_megabytes = _offered_part(get_measured_size(agent.work_dir))
+        resources["disk"] = str(keep_current_size("disk", offered_megabytes))
 
     entries = [_make_resource_json(name, value) for name, value in resources.items()]
     for disk in agent.disks:

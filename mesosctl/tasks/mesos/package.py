@@ -88,7 +88,9 @@ def bundled_release(cluster: Cluster) -> str:
 def _has_apache_programs(cluster: Cluster) -> bool:
     """Return whether masters and agents are Apache Mesos, as opposed to the bundled runtime."""
     source = cluster.distribution
-    return detect_runtime(cluster, source) == APACHE if isinstance(source, MesosTarball) else source != "bundled"
+    if isinstance(source, MesosTarball):
+        return detect_runtime(cluster, source) == APACHE
+    return source != "bundled"
 
 
 def _linker_configuration(cluster: Cluster) -> Resource:
@@ -109,7 +111,7 @@ def _prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packa
     if isinstance(source, MesosTarball) and detect_runtime(cluster, source) == APACHE:
         if libraries := LIBRARIES.get(facts.package_manager):
             yield _install_os_packages(cluster, facts, *libraries)
-    elif isinstance(source, Clusterd):
+    elif isinstance(source, Clusterd):  # a fork of Apache Mesos that comes as OS packages
         yield _install_os_packages(
             cluster, facts, *LIBRARIES[facts.package_manager], *clusterd.list_extra_libraries(facts)
         )
@@ -128,13 +130,15 @@ def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
     source, services = cluster.distribution, runtime_programs.services_of(host)
     platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
     # A `Bundle` is a release as a tarball. The bundled runtime is packed once for each platform (CPU, libc and Python).
-    bundled = cluster.bundles.get(platform) if platform else None
+    bundled_archive = cluster.bundles.get(platform) if platform else None
     if source == "bundled":
-        return _install_bundled_release(bundled, CURRENT, services) if bundled else []
+        return _install_bundled_release(bundled_archive, CURRENT, services) if bundled_archive else []
 
     programs = (runtime_programs.MARATHON, runtime_programs.INGRESS)
     bundled_services = tuple(program.service for program in programs if host.has(program.role))
-    for_marathon = _install_bundled_release(bundled, MARATHON_RELEASE, bundled_services) if bundled else []
+    for_marathon = (
+        _install_bundled_release(bundled_archive, MARATHON_RELEASE, bundled_services) if bundled_archive else []
+    )
     if isinstance(source, MesosTarball):
         tarball = Bundle(locate_tarball(cluster, source.file), source.sha256, source.version)
         return [*_install_release(tarball, CURRENT, services), *for_marathon]
@@ -239,12 +243,12 @@ def _supply_libraries(prefix: str) -> Command:
     them.
     """
     # The shell function `lacking` prints the libraries that Mesos' programs cannot find.
-    missing = link_scripts.MISSING.format(prefix=sh(prefix))
-    supply = link_scripts.SUPPLY.format(prefix=sh(prefix), source=CURRENT)
+    define_lacking = link_scripts.MISSING.format(prefix=sh(prefix))
+    link_libraries = link_scripts.SUPPLY.format(prefix=sh(prefix), source=CURRENT)
     return Command(
         name="libraries of Mesos",
-        check=f'{missing}[ -z "$(lacking)" ]',
-        apply=f'{missing}{supply}[ -n "$(lacking)" ] || exit 0\n'
+        check=f'{define_lacking}[ -z "$(lacking)" ]',
+        apply=f'{define_lacking}{link_libraries}[ -n "$(lacking)" ] || exit 0\n'
         'echo "Mesos needs libraries that this system lacks: $(lacking)"\n'
         'echo "install the packages that have them; if GLIBC_… is among them, build Mesos on this system"\nexit 1',
     )
@@ -255,13 +259,13 @@ def all_links(part: ReleasePart, folder: str) -> Command:
 
     `folder` is a `mesos.prefix` or a `marathon.home`.
     """
-    place = {"source": part.source, "prefix": sh(folder), "folders": part.folders}
-    placed = link_scripts.PLACED.format(**place)
+    values = {"source": part.source, "prefix": sh(folder), "folders": part.folders}
+    define_placed = link_scripts.PLACED.format(**values)
     return Command(
         name=_format_resource_name(part, folder),
-        check=f'{placed}[ -n "$(placed)" ]',
+        check=f'{define_placed}[ -n "$(placed)" ]',
         apply="false",
-        revert=placed + link_scripts.REMOVE.format(**place) + (link_scripts.REFRESH if part is MESOS else ""),
+        revert=define_placed + link_scripts.REMOVE.format(**values) + (link_scripts.REFRESH if part is MESOS else ""),
     )
 
 

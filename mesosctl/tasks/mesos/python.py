@@ -52,7 +52,8 @@ def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
         return runs_mesos(host)
     if isinstance(source, MesosTarball) and detect_runtime(cluster, source) == BUNDLED:
         return False
-    return bool(host.roles & {Role.MARATHON, Role.INGRESS}) and not has_own_marathon(cluster, host, facts)
+    has_marathon_or_ingress = bool(host.roles & {Role.MARATHON, Role.INGRESS})
+    return has_marathon_or_ingress and not has_own_marathon(cluster, host, facts)
 
 
 def has_own_marathon(cluster: Cluster, host: Host, facts: Facts) -> bool:
@@ -68,11 +69,14 @@ def choose_python(facts: Facts) -> Python | None:
     names that package.
     """
     packaged = _find_packaged_python(facts)
-    for python in _list_usable_pythons(facts):
-        if _is_rhel_8_or_9(facts) and (name := python.path.removeprefix("/usr/bin/")) in RHEL_PACKAGES:
-            return python._replace(package=name)
-        return packaged if packaged and python.path == packaged.path else python
-    return packaged
+    python = next(_list_usable_pythons(facts), None)
+    if python is None:
+        return packaged
+
+    name = python.path.removeprefix("/usr/bin/")
+    if _is_rhel_8_or_9(facts) and name in RHEL_PACKAGES:
+        return python._replace(package=name)
+    return packaged if packaged and python.path == packaged.path else python
 
 
 def find_python_warning(facts: Facts) -> tuple[str, str] | None:
@@ -109,7 +113,8 @@ def _list_usable_pythons(facts: Facts) -> Iterator[Python]:
 
 def _is_rhel_8_or_9(facts: Facts) -> bool:
     """Return whether the system is RHEL 8 or 9 or a derivative, which offers the `RHEL_PACKAGES`."""
-    return facts.family == "redhat" and facts.os_version.partition(".")[0] in map(str, PYTHON_312_SINCE)
+    major_release = facts.os_version.partition(".")[0]
+    return facts.family == "redhat" and major_release in map(str, PYTHON_312_SINCE)
 
 
 def _find_packaged_python(facts: Facts) -> Python | None:

@@ -72,11 +72,11 @@ def all_releases() -> Command:
 
     Revert it only after the symlinks into the releases have been removed.
     """
-    drop = _DROP.format(release="${mark%/*}")
-    links = "; ".join(_DROP.format(release=link) for link in (CURRENT, MARATHON_RELEASE))
+    delete_release = _DROP.format(release="${mark%/*}")
+    delete_links = "; ".join(_DROP.format(release=link) for link in (CURRENT, MARATHON_RELEASE))
     return Command(
         name=f"releases in {HOME}",
         check=f"ls {HOME}/*/.mesosctl-archive",
         apply="false",
-        revert=f"{links}; for mark in {HOME}/*/.mesosctl-archive; do {drop}; done",
+        revert=f"{delete_links}; for mark in {HOME}/*/.mesosctl-archive; do {delete_release}; done",
     )

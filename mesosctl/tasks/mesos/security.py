@@ -88,7 +88,8 @@ def files(cluster: Cluster, host: Host) -> dict[str, str]:
 
 def _build_master_files(cluster: Cluster, authentication: Authentication) -> dict[str, str]:
     """Return a master's file of credentials and, if the cluster uses login files, the file `SEEDS`."""
-    credentials, vault = {**_select_operator_credentials(authentication), **authentication.credentials}, cluster.vault
+    credentials = {**_select_operator_credentials(authentication), **authentication.credentials}  # operators come first
+    vault = cluster.vault
     if logins.agents_have_own_credentials(cluster):
         # The credential that all agents used to share goes into the login file instead, from which it can be removed
         # without a restart.
@@ -105,7 +106,9 @@ def _build_master_files(cluster: Cluster, authentication: Authentication) -> dic
 
 def _build_agent_files(cluster: Cluster, authentication: Authentication, host: Host) -> dict[str, str]:
     """Return an agent's files: `credential`, with which it registers, and `http_credentials`, which its API accepts."""
-    principal, contents = agent_principal(host.name), {}
+    principal = agent_principal(host.name)
+    contents: dict[str, str] = {}
+    # The host's own password in each generation. There is none unless the cluster uses login files.
     passwords = cluster.vault.derive_passwords(principal) if cluster.vault and logins.are_used(cluster) else ()
 
     # `shared_login.agents` are the hosts that still have to use the credential that all agents once shared.
@@ -141,7 +144,9 @@ def _select_operator_credentials(authentication: Authentication) -> Mapping[str,
 def find_operator_credential(cluster: Cluster) -> tuple[str, Secret] | None:
     """Return (principal, secret) of the first credential that is meant for people and tools, or None."""
     authentication = cluster.mesos.authentication
-    return next(iter(_select_operator_credentials(authentication).items()), None) if authentication else None
+    if not authentication:
+        return None
+    return next(iter(_select_operator_credentials(authentication).items()), None)
 
 
 def _format_credentials_file(cluster: Cluster, credentials: Mapping[str, Secret]) -> str:
@@ -152,10 +157,11 @@ def _format_credentials_file(cluster: Cluster, credentials: Mapping[str, Secret]
     """
     vault = cluster.vault if cluster.can(Capability.TWO_PASSWORDS) else None
     entries = [_make_credential_entry(*credential) for credential in credentials.items()]
-    for generation in vault.generations[1:] if vault else ():
+    generations_not_in_use = vault.generations[1:] if vault else ()
+    for generation in generations_not_in_use:
         # The order is fixed, so that a vault that was recovered from the masters gives the same file.
-        others = ((name, generation.passwords[name]) for name in (OPERATOR, AGENT, MARATHON))
-        entries += [{"principal": name, "secret": password} for name, password in others if name in credentials]
+        passwords = ((name, generation.passwords[name]) for name in (OPERATOR, AGENT, MARATHON))
+        entries += [{"principal": name, "secret": password} for name, password in passwords if name in credentials]
     return _dump_credentials(entries)
 
 
@@ -261,11 +267,11 @@ def executor_key(cluster: Cluster, host: Host, directory: str, facts: Facts) -> 
     if not (authentication and authentication.operators != "none" and host.has(Role.AGENT)):
         return FileReverted(path=path)
 
-    new_key = "head -c 48 /dev/urandom | base64 -w 0"
-    present_flag = facts.mesos.agent.flags.get("jwt_secret_key", "") if facts.mesos.agent else ""
-    has_moved = present_flag not in ("", f"file://{path}")
+    print_key = "head -c 48 /dev/urandom | base64 -w 0"
+    current_flag = facts.mesos.agent.flags.get("jwt_secret_key", "") if facts.mesos.agent else ""
+    has_moved = current_flag not in ("", f"file://{path}")
     if has_moved:
-        new_key = f"{{ cat {sh(present_flag.removeprefix('file://'))} 2>/dev/null || {new_key}; }}"
+        print_key = f"{{ cat {sh(current_flag.removeprefix('file://'))} 2>/dev/null || {print_key}; }}"
 
     # `record` and `forget` add and delete a line in the host's manifest of what mesosctl has created. `ascend` deletes
     # parent folders that have become empty.
@@ -273,7 +279,7 @@ def executor_key(cluster: Cluster, host: Host, directory: str, facts: Facts) -> 
     return FileCommand(
         name=f"key {path}",
         check=f"[ -s {file} ]",
-        apply=f"record {manifest_line} && {new_key} >{file}",
+        apply=f"record {manifest_line} && {print_key} >{file}",
         revert=f"rm -f {file} && forget - {manifest_line} && ascend - {file}",
         notify=("mesos-agent",),
     )

@@ -134,15 +134,15 @@ def _shutdown_files(cluster: Cluster, host: Host) -> list[Resource]:
         prefix=cluster.mesos.prefix,
         work_dir=cluster.agent(host).work_dir,
     )
+    # The unit lists the agent's directories, so that they stay mounted until the tasks have stopped.
+    agent_directories = _make_unit_values(cluster, host, AGENT).directories
     unit = render(
         TASKS_UNIT,
         cluster=cluster.name,
         script=STOP_TASKS,
         seconds=STOP_TASKS_SECONDS,
         nofile=cluster.limits.nofile,
-        directories=_make_unit_values(
-            cluster, host, AGENT
-        ).directories,  # they stay mounted until the tasks have stopped
+        directories=agent_directories,
     )
     return [File(path=STOP_TASKS, content=script, mode="0755"), File(path=TASKS_UNIT, content=unit, notify=(AGENT,))]
 
@@ -189,7 +189,8 @@ def task_functions(facts: Facts) -> str:
     The functions are set up for the agent that is now configured on the host.
     """
     script = without_comments(importlib.resources.files(__package__).joinpath("end_tasks.sh").read_text())
-    return f"manager={facts.init} work_dir={sh(''.join(work_dir(facts.mesos.agent)))}\n{script}"
+    agent_work_dir = "".join(work_dir(facts.mesos.agent))  # "" if no agent is configured
+    return f"manager={facts.init} work_dir={sh(agent_work_dir)}\n{script}"
 
 
 def master_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
@@ -197,15 +198,15 @@ def master_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
 
     The resource starts a stopped service only if it replaces a master that mesosctl did not start (a "stranger").
     """
-    member = build_leadership_query(cluster, host)
+    leadership_query = build_leadership_query(cluster, host)
     return Service(
         name=MASTER,
         manager=facts.init,
         start=MASTER in facts.mesos.strangers,
-        ready=f'[ -n "$({member})" ]',
+        ready=f'[ -n "$({leadership_query})" ]',
         ready_timeout=READY_TIMEOUT,
         port=cluster.mesos.master.port,
-        member=member,
+        member=leadership_query,
         log=log_file(cluster, MASTER),
     )
 
@@ -272,16 +273,19 @@ def _build_no_master_check(cluster: Cluster) -> str:
     connection.
     """
     hosts = cluster.with_role(Role.MASTER)
-    masters = [master_flags(cluster, host) for host in hosts]
-    lines = [f"case $({_build_get_command(flags, '/redirect')}) in *[Ll]ocation:*) exit ;; esac" for flags in masters]
+    flags_of_masters = [master_flags(cluster, host) for host in hosts]
+    lines = [
+        f"case $({_build_get_command(flags, '/redirect')}) in *[Ll]ocation:*) exit ;; esac"
+        for flags in flags_of_masters
+    ]
 
-    ports = " ".join(sh(f"/dev/tcp/{flags.get('ip', flags['hostname'])}/{flags['port']}") for flags in masters)
-    accepts = """timeout 10 bash -c 'exec 3<>"$0"' "$_port" 2>/dev/null"""
-    electing = "echo 'no-master not ready: the masters are running, but none leads'; exit 75"
-    lines.append(f"for _port in {ports}; do if {accepts}; then {electing}; fi; done")
+    ports = " ".join(sh(f"/dev/tcp/{flags.get('ip', flags['hostname'])}/{flags['port']}") for flags in flags_of_masters)
+    accepts_connection = """timeout 10 bash -c 'exec 3<>"$0"' "$_port" 2>/dev/null"""
+    report_election = "echo 'no-master not ready: the masters are running, but none leads'; exit 75"
+    lines.append(f"for _port in {ports}; do if {accepts_connection}; then {report_election}; fi; done")
 
-    where = ", ".join(endpoint(host.address, cluster.mesos.master.port) for host in hosts)
-    lines.append(f"echo {sh(f'no-master not ready: no master answers at {where}')}")
+    addresses = ", ".join(endpoint(host.address, cluster.mesos.master.port) for host in hosts)
+    lines.append(f"echo {sh(f'no-master not ready: no master answers at {addresses}')}")
     return "\n".join(lines)
 
 
@@ -303,11 +307,11 @@ def build_leadership_query(cluster: Cluster, host: Host) -> str:
     leader.
     """
     flags = master_flags(cluster, host)
-    own = re.escape(_advertised_endpoint(flags))
+    own_endpoint = re.escape(_advertised_endpoint(flags))
 
     # The redirect includes the scheme if the leader's differs from this master's.
     location = r"^[Ll]ocation: \(https*:\)*//"
-    say_leader = rf"s|{location}{own}\(/.*\)*$|leader|p;t"
+    say_leader = rf"s|{location}{own_endpoint}\(/.*\)*$|leader|p;t"
     say_follower = f"s|{location}.*|follower|p"
     return f"{_build_get_command(flags, '/redirect', 'credentials')} | sed -n -e {sh(say_leader)} -e {sh(say_follower)}"
 
@@ -372,14 +376,14 @@ def build_agent_set_aside_query(cluster: Cluster, host: Host) -> str:
     return _build_get_command(agent_flags(cluster, host), "/set-aside", "http_credentials")
 
 
-def _build_get_command(flags: Mapping[str, str], path: str, credentials: str = "") -> str:
+def _build_get_command(flags: Mapping[str, str], path: str, credentials_flag: str = "") -> str:
     """Return a shell command that sends a GET to the program with these flags, and prints the headers and the body.
 
     `credentials_flag` is the name of the flag that points to a file of credentials. If the program requires
     authentication, the command reads a credential from that file on the host, so that the password appears on no
     command line.
     """
-    file = flags.get(credentials, "").removeprefix("file://")
+    file = flags.get(credentials_flag, "").removeprefix("file://")
     needs_login = file and is_on(flags, "authenticate_http_readonly")
     return make_request_command(
         flags.get("ip", flags["hostname"]),

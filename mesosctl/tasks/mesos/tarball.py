@@ -23,7 +23,7 @@ def detect_runtime(cluster: Cluster, source: MesosTarball) -> str:
 
 
 @functools.lru_cache(maxsize=8)
-def _inspect_tarball(path: Path, changed: float) -> str:
+def _inspect_tarball(path: Path, modified_at: float) -> str:
     """Return `BUNDLED` if the tarball's mesos-master is a script that starts mesosctl's runtime, or else `APACHE`.
 
     `modified_at` is only part of the cache key, so that a replaced file is read again.

@@ -80,5 +80,10 @@ def marathon_flags(cluster: Cluster, *, bundled: bool) -> dict[str, str]:
     Apache's Marathon has only `mesos_user`, the user of its framework, which stays as it was at the first registration.
     """
     name = cluster.hardening.task_user
-    by_group = {"group_users": ""} if bundled and _uses_group_accounts(cluster) else {}
-    return {"task_user" if bundled else "mesos_user": name, **by_group} if name else {}
+    if not name:
+        return {}
+
+    flags = {"task_user" if bundled else "mesos_user": name}
+    if bundled and _uses_group_accounts(cluster):
+        flags["group_users"] = ""  # a switch, which takes no value
+    return flags
