@@ -1,6 +1,7 @@
 """Expands and edits ranges of hosts, which list several hosts in one word of the inventory.
 
-A range is written as `node[01:20].corp`, `10.0.0.21-40` or `10.0.0.21-10.0.0.40`. Both ends are included.
+A range is written as `node[01:20].corp`, `10.0.0.21-40` or `10.0.0.21-10.0.0.40`. Both ends are included. Like the word
+for a single host, it may have a user and a port, as in `root@10.0.0.21-40:2222`.
 """
 
 from __future__ import annotations
@@ -19,6 +20,10 @@ MAX_HOSTS = 10_000
 NUMBERS = r"\[(?P<first>[0-9]{1,9})[:-](?P<last>[0-9]{1,9})\]"
 _IPV4 = r"(?:[0-9]{1,3}\.){3}[0-9]{1,3}"
 _ADDRESSES = rf"(?<![^=@/])(?P<first>{_IPV4})-(?P<last>[0-9.]+)(?![^:/])"
+"""Matches a range of IPv4 addresses that is the whole address in a word.
+
+It must begin the word or follow `=`, `@` or `/`, and must end the word or precede `:` or `/`.
+"""
 
 
 class _Range(NamedTuple):
@@ -97,6 +102,7 @@ def _parse_number_range(match: re.Match[str]) -> _Range:
 
 def _parse_address_range(match: re.Match[str]) -> _Range:
     """Return the range for a match such as `10.0.0.21-40` or `10.0.0.21-10.0.0.40`."""
+    # In `10.0.0.21-40`, the last address omits the prefix `10.0.0.`.
     omitted_prefix = "" if "." in match["last"] else match["first"].rpartition(".")[0] + "."
     try:
         numbers = range(int(IPv4Address(match["first"])), int(IPv4Address(omitted_prefix + match["last"])) + 1)

@@ -1,7 +1,7 @@
 """The basic *kinds*, or types, of values in an inventory: text, numbers, booleans, choices, lists and mappings.
 
 Each key of the inventory is declared with a kind. The kind reads and validates the key's YAML node, and provides its
-JSON Schema.
+JSON Schema. It reports mistakes to a `SettingsReader`, at the node's `mark`, which is its line and column.
 
 The YAML parser leaves every scalar as text, and only the kind interprets it. So YAML's own conversions (`no` to false,
 `1:30` to 90, `010` to 8) never apply.
@@ -42,7 +42,7 @@ class Kind:
     expected: str = ""
     """What a valid value looks like. It completes "expected: …" in a message."""
     note: str = ""
-    """The range or the choices, which the reference shows next to a key's description."""
+    """The range or the choices, which the reference manual shows next to a key's description."""
     secret: bool = False
     """Whether the value must not be shown."""
 
@@ -260,14 +260,16 @@ class ListOf(Kind):
         return tuple(values)
 
     def read_item_nodes(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> list[nodes.Node] | None:
-        """Return the nodes of the list's values. If the node is neither a list nor text, report that and return
-        None.
+        """Return the nodes of the list's values.
+
+        If the node is neither a list nor text, report that and return None.
         """
         if isinstance(node, nodes.Sequence):
             return node.items
         if isinstance(node, nodes.Scalar) and not node.null:
             return [node] if self.is_phrase else [*nodes.split_words(node)]
         if self.secret:
+            # The message shows the line of the file, which must not reveal the secret.
             reader.hide(node.mark)
         reader.error(node.mark, f"`{path[-1]}` is {describe_node(node)}", expected=self.expected)
         return None
@@ -285,7 +287,11 @@ class MapOf(Kind):
         self.expected = expected
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        """Return the valid entries. Invalid ones are reported, and left out."""
+        """Return the valid entries. Invalid ones are reported, and left out.
+
+        An invalid entry also marks the path that ends in `ANY` as invalid. Later checks that depend on all entries of
+        the mapping then stay silent, so that each mistake is reported once.
+        """
         if isinstance(node, nodes.Scalar) and node.null:
             return MappingProxyType({})
         if not isinstance(node, nodes.Mapping):

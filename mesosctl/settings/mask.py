@@ -1,8 +1,8 @@
 """Replaces secrets by asterisks in text that mesosctl prints or logs, such as diffs, messages and the audit log.
 
 `Mask` is the entry point. It hides three things: the cluster's known secrets, in every encoding that a file may use;
-anything that looks like a password by its context (`PLACES`); and the bodies of private keys (`hide_keys`). Much of the
-text is unified diffs, in which each line begins with a *sign*: `+`, `-` or a space.
+anything that looks like a password by its context (`SECRET_IN_CONTEXT`); and the bodies of private keys (`hide_keys`).
+Much of the text is unified diffs, in which each line begins with a *sign*: `+`, `-` or a space.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ BODY = re.compile(
 )
 """Matches a line in the body of a key: base64, a header or an empty line."""
 TAIL = re.compile(r"[-+ \t>]*[A-Za-z0-9+/=]*\s*")
-"""Matches the last line of a key's body, which may be shorter than `BODY` allows."""
+"""Matches the last line of a key's body, which may be shorter than `KEY_BODY_LINE` allows."""
 LONE_KEY_LINE = re.compile(r"[-+ ](?![0-9a-fA-F]+$)[A-Za-z0-9+/]{40,}={0,2}")
 """Matches a long base64 line in a diff. It may be the middle of a key whose BEGIN and END are outside the hunk."""
 MAX_NON_KEY_LINES = 3
@@ -64,6 +64,7 @@ def hide_keys(text: str) -> str:
     A key may be cut off at either end, have a diff's signs before its lines, or be a single line with escaped newlines.
     Consecutive hidden lines are collapsed into one.
     """
+    # A hunk of a diff (`@@`) may show the middle of a key without the words "PRIVATE KEY".
     if PRIVATE not in text and "@@" not in text:
         return text
 
@@ -107,7 +108,7 @@ def _hide_line(line: str) -> str:
 
 
 def _is_repeated_hidden_line(line: str, following: str) -> bool:
-    """Whether a line is completely hidden, and the next line is the same."""
+    """Whether a line is only asterisks, apart from one character for a diff's sign, and the next line is the same."""
     return line == following and line.endswith(HIDDEN) and len(line) <= len(HIDDEN) + 1
 
 
@@ -155,8 +156,8 @@ class _KeyTracker:
     def _mask_part(self, part: str, *, ends: bool) -> str:
         """Mask the text before, between or after the markers of a line.
 
-        `ends` says that the END marker of a private key follows. Base64 text just before it is then hidden, even if no
-        BEGIN marker was seen.
+        If the END marker of a private key follows, base64 text just before it is hidden, even if no BEGIN marker was
+        seen.
         """
         if PRIVATE in self._block_type and part.strip("-+ \t\r"):
             return HIDDEN
@@ -226,12 +227,12 @@ class Mask:
     def _hide_values(self, text: str) -> str:
         """Hide the known secrets in a text, and everything that its context shows to be a secret."""
         # Only the spellings that occur are compiled. A pattern of all would be slow to compile, because each host adds
-        # keys and passwords.
-        # They come longest first, because one spelling may contain a shorter one.
+        # keys and passwords. `find_in` returns the longest first, because one spelling may contain a shorter one.
         if present := self._spellings.find_in(text):
             text = re.sub("|".join(map(re.escape, present)), HIDDEN, text)
         if self._login:
             text = self._login.sub(rf"\1{HIDDEN}", text)
+        # Keep the text before the secret, which is the one named group that has matched.
         return PLACES.sub(lambda match: f"{match[match.lastgroup or 0]}{HIDDEN}", text)
 
     def _hide_key_in_line(self, line: str) -> str:

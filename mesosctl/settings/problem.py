@@ -88,6 +88,7 @@ def find_closest_match(word: str, choices: Iterable[str]) -> str:
 def _format_source_with_caret(source: str, caret: int) -> tuple[str, str]:
     """Return two lines: the source line, made safe for a terminal, and a line with a caret under the position."""
     if len(source) > WIDTH:
+        # Centre the caret, unless the part that is shown would then extend beyond either end of the line.
         start = max(0, min(caret - WIDTH // 2, len(source) - WIDTH))
         source, caret = source[start : start + WIDTH], caret - start
     shown = printable_line(source)
@@ -102,4 +103,5 @@ def _make_padding(character: str) -> str:
 
     if unicodedata.combining(character):
         return ""
+    # Wide (W) and fullwidth (F) characters take two columns.
     return "  " if unicodedata.east_asian_width(character) in "WF" else " "

@@ -20,6 +20,7 @@ LOCAL_HOSTS = ("localhost", "127.0.0.1")
 """The names under which a host reaches itself. They never go through the proxy."""
 
 _SEPARATE_LOGIN = "proxy: {http: URL, https: URL, username: NAME, password: env:NAME}, without a login in the URLs"
+"""What the warning about a password in a URL recommends instead."""
 
 
 def expand_single_address(node: nodes.Node) -> nodes.Mapping | None:
@@ -86,13 +87,16 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
             values["password"] = read_literal_secret(address.password, address.mark, key_path, reader, _SEPARATE_LOGIN)
 
     if "password" in values and "username" not in values:
+        # `involved` suppresses the error if the username is missing only because it was reported as invalid.
         reader.complain((*path, "password"), "a proxy password without a username", involved=((*path, "username"),))
     if "ca" in values:
         values["ca"] = form.extract_certificates(values["ca"])
 
 
 def _is_new(values: dict[str, Any], key: str, value: str, place: KeyPath, reader: SettingsReader) -> bool:
-    """Whether `values` has no `key` yet. If it has one that differs from `value`, this also reports an error."""
+    """Return whether `values` has no `key` yet. If its `key` differs from `value`, also report an error at
+    `key_path`.
+    """
     existing = values.get(key)
     if isinstance(existing, Secret):
         existing = existing.value

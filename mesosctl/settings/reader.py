@@ -56,8 +56,9 @@ class SettingsReader:
     ) -> None:
         self.folder = folder
         self.elsewhere = elsewhere
-        """Returns the full path of a key with the given name, such as `mesos.quorum` for `quorum`, or "" if there is
-        none.
+        """A function that helps with a key in the wrong section, by finding where a key of that name belongs.
+
+        It returns the full path, such as `mesos.quorum` for `quorum`, or "" if there is no such key.
         """
 
         self.require_secrets = require_secrets
@@ -106,7 +107,9 @@ class SettingsReader:
         return path in self._broken
 
     def error(self, at: Mark | Scalar, message: str, *, expected: str = "", suggestion: str = "") -> Invalid:
-        """Report an error at a place in the text. Return `INVALID`, so that a kind can return the result."""
+        """Report an error at a position in the text. Return `INVALID`, which the caller can return in place of the
+        value.
+        """
         mark = at.mark if isinstance(at, Scalar) else at
         if mark not in self._malformed:
             self.findings[UnplacedProblem(Severity.ERROR, mark, message, expected, suggestion)] = None

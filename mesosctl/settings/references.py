@@ -1,9 +1,11 @@
 """Reads the secrets of an inventory, and resolves the paths of the files that it refers to.
 
 An inventory normally has only a *reference* to a secret: `env:NAME` or `file:PATH`. No other module resolves these. No
-message from this module contains a secret's value.
+message from this module contains a secret's value. Messages quote the inventory's line, so `reader.hide` is called
+wherever a line may have a secret.
 
-Not every command needs every secret. The subclasses of `SecretKind` differ in when a missing value is an error.
+A *kind* reads one type of value from a YAML node. It returns the value, or the placeholder that `reader.error` returns.
+Not every command needs every secret, so the subclasses of `SecretKind` differ in when a missing value is an error.
 """
 
 from __future__ import annotations
@@ -23,7 +25,6 @@ from mesosctl.support.text import detect_utf16
 LITERAL = "literal"
 """The reference of a `Secret` that is written in the inventory itself."""
 PLAIN_TEXT = "the inventory contains a secret in plain text"
-"""The warning for such a secret."""
 _VARIABLE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*):-([^}]*)\}")
 _SHELL_VARIABLE = re.compile(r"\$[A-Z_][A-Z0-9_]*|\$\{[A-Za-z_][A-Za-z0-9_]*\}")
 _SECRET_WORD = re.compile(r'credential|secret|passw|keytab|token|api_?key|"auth"', re.IGNORECASE)
@@ -117,7 +118,7 @@ class ProxyPasswordKind(SecretKind):
 
 
 class CopiedSecretKind(SecretKind):
-    """A secret that mesosctl only copies to hosts, and never uses itself. It may be missing for `verify`."""
+    """A secret that mesosctl only copies to hosts, and never uses itself. It may be missing for `mesosctl verify`."""
 
     def _is_required(self, reader: SettingsReader) -> bool:
         return reader.require_secrets and reader.copies_secrets
@@ -137,7 +138,7 @@ class PemSecretKind(CopiedSecretKind):
 
 
 class MarathonFlagValue(Free):
-    """The value of a flag of Marathon. For the flags in `MARATHON_SECRETS` it is a reference to a secret."""
+    """Reads a flag of Marathon as text. For the flags in `MARATHON_SECRETS`, the result is the referenced secret."""
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         if path[-1] not in MARATHON_SECRETS:
@@ -147,8 +148,9 @@ class MarathonFlagValue(Free):
 
 
 def holds_secret(name: str, value: str) -> bool:
-    """Whether the value of a setting may contain a secret, judging by its name and form. A path to one does not
-    count.
+    """Whether the value of a setting may contain a secret, judging by its name and form.
+
+    A path to a secret, a boolean and a number do not count.
     """
     # A URL with credentials.
     if re.search(r"://[^/]*@", value):
@@ -225,7 +227,10 @@ class HasSecrets(Protocol):
 
 
 def list_secret_texts(cluster: HasSecrets) -> tuple[str, ...]:
-    """Return the texts that must be masked, the longest first: every secret's value, and each line of a key."""
+    """Return the texts that must be masked, the longest first.
+
+    They are every secret's value and, for a secret of several lines such as a PEM key, each long line of its body.
+    """
     texts: set[str] = set()
     for secret in cluster.list_secrets():
         if secret.value:
@@ -235,10 +240,11 @@ def list_secret_texts(cluster: HasSecrets) -> tuple[str, ...]:
 
 
 def _read_text(file: BinaryIO) -> str:
-    """Return the text in a secret's file. If the file is too large, the result is longer than MAX_SIZE characters.
+    """Return the text in a secret's file. If the file is too large, the result is longer than MAX_SECRET_SIZE.
 
     A UTF-8 byte-order mark is kept, because existing passwords and passphrases may include it.
     """
+    # A character takes up to 4 bytes. Read a few characters more than are allowed, so that the excess shows.
     data = file.read(4 * (MAX_SIZE + 4))
     return data.decode("utf-16" if detect_utf16(data) else "utf-8")
 

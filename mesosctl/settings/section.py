@@ -108,6 +108,7 @@ class Section(Kind):
             return ""
 
         meant = find_closest_match(word, self._by_word)
+        # If no key of this section is close, `reader.elsewhere` suggests a key of that name in another section.
         reader.error(
             mark,
             f"unknown key `{word}`{where}",
@@ -140,9 +141,7 @@ class Section(Kind):
 
 
 class Overrides(Kind):
-    """A section that is read into a dictionary of only the keys that are present, so that it can override other
-    values.
-    """
+    """A section that overrides other values. It is read into a dictionary of only the keys that are present."""
 
     def __init__(self, section: Section) -> None:
         self.section = section

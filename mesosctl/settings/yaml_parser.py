@@ -59,14 +59,15 @@ def parse_yaml(text: str, complain: Complain) -> Node | None:
 
 
 def find_end_of_flow_entry(text: str, key: Mark) -> Mark:
-    """Return where the value of the key at `key` ends, in a mapping that is written in braces.
+    """Return where the value of a key ends, in a mapping that is written in braces ("flow style").
 
-    `text` must be a valid document.
+    `key_position` is where the key begins. `text` must be a valid document.
     """
     end, depth = key, 0
     for token in yaml.scan(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
         if _convert_mark(token.start_mark) < key:
             continue
+        # The value ends at the next `,` or `}` that is not inside a nested list or mapping.
         if depth == 0 and isinstance(token, yaml.FlowEntryToken | yaml.FlowMappingEndToken):
             break
         if isinstance(token, yaml.FlowMappingStartToken | yaml.FlowSequenceStartToken):
@@ -189,8 +190,9 @@ class _Builder:
             frame.key = None
 
     def _add_entry(self, frame: _Frame, key: Node, value: Node) -> None:
-        """Add a key and its value to an open mapping, or report why not. The value of `<<` is kept until the mapping
-        ends.
+        """Add a key and its value to an open mapping, or report why not.
+
+        The value of `<<` is kept aside until the mapping ends.
         """
         assert isinstance(frame.node, Mapping)
         if not isinstance(key, Scalar):
