@@ -38,8 +38,8 @@ class _Range(NamedTuple):
 
 def expand(word: str) -> list[str]:
     """Return a word for each host in a range, or `[word]` if it has no range. Raises `Wrong` for an invalid range."""
-    hosts = _parse(word)
-    return [hosts.one(number) for number in hosts.numbers] if hosts else [word]
+    host_range = _parse(word)
+    return [host_range.one(number) for number in host_range.numbers] if host_range else [word]
 
 
 def replace_hosts(word: str, change: Callable[[str], Sequence[str]]) -> list[str]:
@@ -48,20 +48,20 @@ def replace_hosts(word: str, change: Callable[[str], Sequence[str]]) -> list[str
     `change` returns an empty list to remove a host. Consecutive hosts that it leaves unchanged stay together as a
     range.
     """
-    hosts = _parse(word)
-    if not hosts:
+    host_range = _parse(word)
+    if not host_range:
         return list(change(word))
 
-    replacements = {number: list(change(hosts.one(number))) for number in hosts.numbers}
-    kept = {number for number in hosts.numbers if replacements[number] == [hosts.one(number)]}
-    if len(kept) == len(hosts.numbers):
+    replacements = {number: list(change(host_range.one(number))) for number in host_range.numbers}
+    unchanged = {number for number in host_range.numbers if replacements[number] == [host_range.one(number)]}
+    if len(unchanged) == len(host_range.numbers):
         return [word]
 
     words = []
-    for is_kept, group in groupby(hosts.numbers, key=lambda number: number in kept):
+    for is_unchanged, group in groupby(host_range.numbers, key=lambda number: number in unchanged):
         numbers = list(group)
-        if is_kept and len(numbers) > 1:
-            words.append(hosts.several(numbers[0], numbers[-1]))
+        if is_unchanged and len(numbers) > 1:
+            words.append(host_range.several(numbers[0], numbers[-1]))
         else:
             words += [entry for number in numbers for entry in replacements[number]]
     return words
@@ -70,9 +70,9 @@ def replace_hosts(word: str, change: Callable[[str], Sequence[str]]) -> list[str
 def _parse(word: str) -> _Range | None:
     """Return the range in a word, or None if it has none. Raises `Wrong` for an invalid range."""
     if match := re.search(NUMBERS, word):
-        hosts = _parse_number_range(match)
+        host_range = _parse_number_range(match)
     elif match := re.search(_ADDRESSES, word):
-        hosts = _parse_address_range(match)
+        host_range = _parse_address_range(match)
     else:
         return None
 
@@ -80,11 +80,11 @@ def _parse(word: str) -> _Range | None:
         raise Wrong("a range cannot have a name", expected="a range without `NAME=`, or one entry for each host")
     if len(re.findall(NUMBERS, word)) > 1:
         raise Wrong("an entry can have only one range", expected="several entries with one range each")
-    if not hosts.numbers:
+    if not host_range.numbers:
         raise Wrong(f"the range `{match[0]}` ends before it begins", expected="the lower end first")
-    if len(hosts.numbers) > MAX_HOSTS:
-        raise Wrong(f"the range `{match[0]}` has {len(hosts.numbers):,} hosts", expected=f"at most {MAX_HOSTS:,}")
-    return hosts
+    if len(host_range.numbers) > MAX_HOSTS:
+        raise Wrong(f"the range `{match[0]}` has {len(host_range.numbers):,} hosts", expected=f"at most {MAX_HOSTS:,}")
+    return host_range
 
 
 def _parse_number_range(match: re.Match[str]) -> _Range:

@@ -80,8 +80,11 @@ class ScalarKind(Kind):
         try:
             return self.parse(node.text)
         except Wrong as wrong:
-            message = wrong.message or f"{name} is not {self.expected}"
-            expected = wrong.expected or (self.expected if wrong.message else "")
+            if wrong.message:
+                message, expected = wrong.message, wrong.expected or self.expected
+            else:
+                # The default message already says what is expected.
+                message, expected = f"{name} is not {self.expected}", wrong.expected
             return reader.error(node, message, expected=expected, suggestion=wrong.suggestion)
 
     def parse(self, text: str) -> Any:
@@ -106,7 +109,8 @@ class Text(ScalarKind):
         return self._parse(text) if self._parse else text
 
     def schema(self) -> dict[str, Any]:
-        return {"type": "string", **({"pattern": f"^(?:{self.pattern})$"} if self.pattern else {"minLength": 1})}
+        constraint = {"pattern": f"^(?:{self.pattern})$"} if self.pattern else {"minLength": 1}
+        return {"type": "string", **constraint}
 
 
 class Free(ScalarKind):
@@ -252,7 +256,9 @@ class ListOf(Kind):
         for index, item in enumerate(items):
             item_path = (*path, str(index))
             reader.record_position(item_path, item.mark)
-            value = self.item.read(item, (*path[:-1], f"{path[-1]}[{index}]"), reader)
+            # Messages call a value by the last part of its path, so that part is written as in `agents[2]`.
+            path_for_messages = (*path[:-1], f"{path[-1]}[{index}]")
+            value = self.item.read(item, path_for_messages, reader)
             if value is not INVALID and value in values:
                 reader.warning(item.mark, f"listed twice in `{path[-1]}`")
             elif value is not INVALID:

@@ -76,10 +76,9 @@ def hide_keys(text: str) -> str:
             _hide_above(shown)
         shown.append(masked_line)
 
+    next_lines = [*shown[1:], ""]
     return "\n".join(
-        line
-        for line, next_line in zip(shown, [*shown[1:], ""], strict=True)
-        if not _is_repeated_hidden_line(line, next_line)
+        line for line, next_line in zip(shown, next_lines, strict=True) if not _is_repeated_hidden_line(line, next_line)
     )
 
 
@@ -93,7 +92,8 @@ def _hide_above(lines: list[str]) -> None:
         sign = lines[index][:1]
         # The last line of a key's body is often short. A diff has two such lines, the removed one and the added one.
         may_be_short = not seen_signs or (sign in ("-", "+") and sign not in seen_signs)
-        if not (TAIL if may_be_short else BODY).fullmatch(lines[index]):
+        pattern = TAIL if may_be_short else BODY
+        if not pattern.fullmatch(lines[index]):
             break
         seen_signs.add(sign)
         lines[index] = _hide_line(lines[index])
@@ -138,22 +138,30 @@ class _KeyTracker:
         if not markers:
             return self._mask_line_without_marker(line), False
 
-        lacks_begin, shown, position = False, "", 0
+        lacks_begin = False
+        shown = ""
+        position = 0
         for marker in markers:
+            is_end, block_type = marker[1] == "END", marker[2]
+            ends_key = is_end and PRIVATE in block_type
+
             # A key on a single line, as in JSON, has its body between the markers. If it is cut off, one marker is
             # missing.
-            shown += self._mask_part(line[position : marker.start()], ends=marker[1] == "END" and PRIVATE in marker[2])
+            shown += self._mask_part(line[position : marker.start()], precedes_key_end=ends_key)
             shown += marker[0]
             position = marker.end()
-            if marker[1] == "END" and not self._block_type:
-                lacks_begin = PRIVATE in marker[2] and not line[: marker.start()].strip("-+ \t>")
-            self._block_type = marker[2] if marker[1] == "BEGIN" else ""
 
+            if is_end and not self._block_type:
+                # The body is in earlier lines only if nothing but signs and indentation precedes the marker.
+                lacks_begin = ends_key and not line[: marker.start()].strip("-+ \t>")
+            self._block_type = "" if is_end else block_type
+
+        # Whatever precedes the first marker is taken for a diff's sign.
         self._has_diff_signs = self._diff or markers[0].start() > 0
         self._non_key_lines, self._in_lone_key = 0, False
-        return shown + self._mask_part(line[position:], ends=False), lacks_begin
+        return shown + self._mask_part(line[position:], precedes_key_end=False), lacks_begin
 
-    def _mask_part(self, part: str, *, ends: bool) -> str:
+    def _mask_part(self, part: str, *, precedes_key_end: bool) -> str:
         """Mask the text before, between or after the markers of a line.
 
         If the END marker of a private key follows, base64 text just before it is hidden, even if no BEGIN marker was
@@ -161,7 +169,7 @@ class _KeyTracker:
         """
         if PRIVATE in self._block_type and part.strip("-+ \t\r"):
             return HIDDEN
-        return re.sub(r"(?:[A-Za-z0-9+/=]|\\[nr]){16,}$", HIDDEN, part) if ends else part
+        return re.sub(r"(?:[A-Za-z0-9+/=]|\\[nr]){16,}$", HIDDEN, part) if precedes_key_end else part
 
     def _mask_line_without_marker(self, line: str) -> str:
         """Mask a line that has no BEGIN or END marker, if it seems to belong to a private key."""
@@ -174,9 +182,10 @@ class _KeyTracker:
                 self._block_type = ""
         elif self._diff and not self._block_type:
             # A long base64 line starts a possible key, and shorter base64 lines continue it.
-            self._in_lone_key = LONE_KEY_LINE.fullmatch(line) is not None or (
-                self._in_lone_key and TAIL.fullmatch(line) is not None
-            )
+            if LONE_KEY_LINE.fullmatch(line):
+                self._in_lone_key = True
+            elif self._in_lone_key:
+                self._in_lone_key = TAIL.fullmatch(line) is not None
             return _hide_line(line) if self._in_lone_key else line
         return line
 
@@ -222,7 +231,8 @@ class Mask:
     def __call__(self, text: str) -> str:
         # Without the lock, every thread would mask the same long text before the first result is cached.
         with self._lock:
-            return self._without_values(self._without_keys(text) if "\n" in text else self._hide_key_in_line(text))
+            text = self._without_keys(text) if "\n" in text else self._hide_key_in_line(text)
+            return self._without_values(text)
 
     def _hide_values(self, text: str) -> str:
         """Hide the known secrets in a text, and everything that its context shows to be a secret."""
@@ -237,12 +247,13 @@ class Mask:
 
     def _hide_key_in_line(self, line: str) -> str:
         """Hide a single line if it belongs to a private key, judging by the earlier lines of the same thread."""
-        keys: _KeyTracker | None = getattr(self._thread, "keys", None)
-        if keys is None:
+        tracker: _KeyTracker | None = getattr(self._thread, "keys", None)
+        if tracker is None:
             if PRIVATE not in line:
                 return line
-            keys = self._thread.keys = _KeyTracker()
-        return keys.mask_line(line)[0]
+            tracker = self._thread.keys = _KeyTracker()
+        masked_line, _lacks_begin = tracker.mask_line(line)
+        return masked_line
 
 
 def _list_spellings(cluster: MaskedCluster, value: str) -> set[str]:
@@ -250,15 +261,15 @@ def _list_spellings(cluster: MaskedCluster, value: str) -> set[str]:
 
     They include forms with a doubled `%`, and the base64 of `PROXY_USER:secret` that HTTP Basic authentication uses.
     """
-    percent = quote(value, safe="")
+    url_encoded = quote(value, safe="")
     xml = html.escape(value, quote=False)
     user = cluster.proxy.username or ""
     backslashed = re.sub(r'(["\\$`])', r"\\\1", value)
 
     spellings = {
         value,
-        percent,
-        percent.replace("%", "%%"),
+        url_encoded,
+        url_encoded.replace("%", "%%"),
         value.replace("%", "%%"),
         xml,
         xml.replace('"', "&quot;").replace("'", "&apos;"),

@@ -57,10 +57,12 @@ def split_words(scalar: Scalar, separators: str = ",") -> Iterator[Scalar]:
     position of the whole scalar.
     """
     start, end = scalar.mark, scalar.end
-    quotes = 0 if scalar.plain else 1
-    is_verbatim = start.line == end.line and end.column - start.column == len(scalar.text) + 2 * quotes
+    quote_width = 0 if scalar.plain else 1
+    is_verbatim = start.line == end.line and end.column - start.column == len(scalar.text) + 2 * quote_width
 
     for word in re.finditer(rf"[^{separators}\s]+", scalar.text):
         if is_verbatim:
-            start, end = (Mark(scalar.mark.line, scalar.mark.column + quotes + offset) for offset in word.span())
+            text_column = scalar.mark.column + quote_width
+            start = Mark(scalar.mark.line, text_column + word.start())
+            end = Mark(scalar.mark.line, text_column + word.end())
         yield Scalar(start, end, word[0], plain=False)

@@ -80,9 +80,9 @@ def find_closest_match(word: str, choices: Iterable[str]) -> str:
     def normalize(text: str) -> str:
         return re.sub(r"[^a-z0-9]", "", text.lower())
 
-    by_plain = {normalize(choice): choice for choice in choices}
-    matches = difflib.get_close_matches(normalize(word), by_plain, n=1, cutoff=0.7)
-    return by_plain[matches[0]] if matches else ""
+    by_normalized = {normalize(choice): choice for choice in choices}
+    matches = difflib.get_close_matches(normalize(word), by_normalized, n=1, cutoff=0.7)
+    return by_normalized[matches[0]] if matches else ""
 
 
 def _format_source_with_caret(source: str, caret: int) -> tuple[str, str]:

@@ -35,7 +35,8 @@ def expand_no_proxy(node: nodes.Node) -> nodes.Mapping:
     lists = {key: nodes.Sequence(node.mark) for key in ("hosts", "domains", "cidrs")}
     lists["hosts"].items += [nodes.Scalar(node.mark, node.mark, name, plain=False) for name in LOCAL_HOSTS]
 
-    for item in node.items if isinstance(node, nodes.Sequence) else [node]:
+    items = node.items if isinstance(node, nodes.Sequence) else [node]
+    for item in items:
         if not isinstance(item, nodes.Scalar):
             # This is invalid. The error is reported when `hosts` is read.
             lists["hosts"].items.append(item)
@@ -51,14 +52,15 @@ def _classify_no_proxy_entry(text: str) -> tuple[str, str]:
     """Return the key (`hosts`, `domains` or `cidrs`) for one entry of no_proxy, and the entry's value for that key."""
     # A wildcard such as 10.1.* becomes the network 10.1.0.0/16.
     if wildcard := re.fullmatch(r"((?:[0-9]+\.){1,3})\*(?:\.\*)*", text):
-        octets = wildcard[1].split(".")[:-1]
-        return "cidrs", f"{'.'.join([*octets, '0', '0', '0'][:4])}/{8 * len(octets)}"
+        octets = wildcard[1].removesuffix(".").split(".")
+        network = ".".join(octets + ["0"] * (4 - len(octets)))
+        return "cidrs", f"{network}/{8 * len(octets)}"
     if "/" in text:
         return "cidrs", text
 
     # Most tools let a name in no_proxy match its subdomains too, so a name with a dot counts as a domain.
     is_domain = "." in text and re.search("[A-Za-z]", text) and ":" not in text
-    return "domains" if is_domain else "hosts", text
+    return ("domains" if is_domain else "hosts"), text
 
 
 def _create_mapping(mark: nodes.Mark, values: dict[str, nodes.Node]) -> nodes.Mapping:
@@ -93,7 +95,7 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
         values["ca"] = form.extract_certificates(values["ca"])
 
 
-def _is_new(values: dict[str, Any], key: str, value: str, place: KeyPath, reader: SettingsReader) -> bool:
+def _is_new(values: dict[str, Any], key: str, value: str, key_path: KeyPath, reader: SettingsReader) -> bool:
     """Return whether `values` has no `key` yet. If its `key` differs from `value`, also report an error at
     `key_path`.
     """
@@ -101,5 +103,5 @@ def _is_new(values: dict[str, Any], key: str, value: str, place: KeyPath, reader
     if isinstance(existing, Secret):
         existing = existing.value
     if existing is not None and existing != value:
-        reader.complain(place, f"a second, different proxy {key}", expected="one for all proxies")
+        reader.complain(key_path, f"a second, different proxy {key}", expected="one for all proxies")
     return existing is None

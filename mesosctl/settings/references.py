@@ -43,7 +43,8 @@ class SecretKind(Kind):
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         if not isinstance(node, nodes.Scalar) or node.null or not node.text:
             reader.hide(node.mark)
-            what = describe_node(node) if not isinstance(node, nodes.Scalar) or node.null else "empty"
+            is_empty_text = isinstance(node, nodes.Scalar) and not node.null
+            what = "empty" if is_empty_text else describe_node(node)
             return reader.error(node.mark, f"`{path[-1]}` is {what}", expected=self.expected)
 
         scheme, _, rest = node.text.partition(":")
@@ -144,7 +145,9 @@ class MarathonFlagValue(Free):
         if path[-1] not in MARATHON_SECRETS:
             return super().read(node, path, reader)
         secret = SecretKind().read(node, path, reader)
-        return secret.value or "" if isinstance(secret, Secret) else secret
+        if not isinstance(secret, Secret):
+            return secret  # An error has been reported.
+        return secret.value or ""
 
 
 def holds_secret(name: str, value: str) -> bool:

@@ -64,6 +64,7 @@ class Section(Kind):
                 spellings.setdefault(meant, word)
                 reader.invalidate((*path, meant))
             elif key.name in spellings and spellings[key.name] in self._by_word:
+                # The key has already appeared under a valid name, which is a synonym of this word and not a typo.
                 reader.error(word_node, f"`{word}` and `{spellings[key.name]}` mean the same; remove one")
             else:
                 spellings[key.name] = word
@@ -91,7 +92,7 @@ class Section(Kind):
             values[key.name] = value
 
     def _report_unknown_key(
-        self, word: str, mark: nodes.Scalar, value: nodes.Node, path: KeyPath, reader: SettingsReader
+        self, word: str, word_node: nodes.Scalar, value: nodes.Node, path: KeyPath, reader: SettingsReader
     ) -> str:
         """Report an unknown key. Return the name of the key that was probably meant, or "" if there is none."""
         where = f" in `{'.'.join(path)}`" if path else ""
@@ -101,7 +102,7 @@ class Section(Kind):
         section = self._by_word[outer].kind if outer in self._by_word else None
         if inner and isinstance(section, Section):
             reader.error(
-                mark,
+                word_node,
                 f"unknown key `{word}`{where}; write `{inner}` indented below `{outer}:`",
                 expected=f"`{outer}` as a mapping with the keys {', '.join(section.keys)}",
             )
@@ -110,7 +111,7 @@ class Section(Kind):
         meant = find_closest_match(word, self._by_word)
         # If no key of this section is close, `reader.elsewhere` suggests a key of that name in another section.
         reader.error(
-            mark,
+            word_node,
             f"unknown key `{word}`{where}",
             expected="one of " + ", ".join(self.keys),
             suggestion=meant or reader.elsewhere(word),

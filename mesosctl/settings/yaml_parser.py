@@ -58,14 +58,14 @@ def parse_yaml(text: str, complain: Complain) -> Node | None:
     return builder.root if builder.wants_more else None
 
 
-def find_end_of_flow_entry(text: str, key: Mark) -> Mark:
+def find_end_of_flow_entry(text: str, key_position: Mark) -> Mark:
     """Return where the value of a key ends, in a mapping that is written in braces ("flow style").
 
     `key_position` is where the key begins. `text` must be a valid document.
     """
-    end, depth = key, 0
+    end, depth = key_position, 0
     for token in yaml.scan(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
-        if _convert_mark(token.start_mark) < key:
+        if _convert_mark(token.start_mark) < key_position:
             continue
         # The value ends at the next `,` or `}` that is not inside a nested list or mapping.
         if depth == 0 and isinstance(token, yaml.FlowEntryToken | yaml.FlowMappingEndToken):
@@ -122,10 +122,8 @@ class _Builder:
             self._attach_node(self._resolve_alias(event.anchor, mark))
         elif isinstance(event, yaml.ScalarEvent):
             self._refuse_tag(event, mark)
-            plain = event.style is None or event.style == ""
-            self._begin_node(
-                event, Scalar(mark, _convert_mark(event.end_mark), event.value, plain and event.tag is None)
-            )
+            is_plain = not event.style and event.tag is None
+            self._begin_node(event, Scalar(mark, _convert_mark(event.end_mark), event.value, plain=is_plain))
         elif isinstance(event, yaml.SequenceStartEvent):
             self._refuse_tag(event, mark)
             self._push(self._begin_node(event, Sequence(mark)), mark)
@@ -160,7 +158,7 @@ class _Builder:
             self._complain(mark, f"`*{anchor}` contains itself")
         else:
             return node
-        return Scalar(mark, mark, "", True)
+        return Scalar(mark, mark, "", plain=True)
 
     def _begin_node(self, event: Any, node: Node) -> Node:
         """Add a new node to the tree, remember its anchor if it has one, and return the node."""
@@ -202,7 +200,8 @@ class _Builder:
                 self._complain(key.mark, "`<<` is given twice; use a list: `<<: [*one, *two]`")
             frame.merges.append(value)
         elif key.text in frame.node.entries:
-            first = frame.node.entries[key.text][0].mark
+            first_key, _ = frame.node.entries[key.text]
+            first = first_key.mark
             self._complain(key.mark, f"the key `{key.text}` is given twice, first in line {first.line}")
         else:
             frame.node.entries[key.text] = (key, value)
@@ -213,7 +212,8 @@ class _Builder:
         The mapping's own keys take precedence, and then those of the mappings that are listed earlier.
         """
         for merge in merges:
-            for source in merge.items if isinstance(merge, Sequence) else [merge]:
+            sources = merge.items if isinstance(merge, Sequence) else [merge]
+            for source in sources:
                 if not isinstance(source, Mapping):
                     self._complain(source.mark, "`<<` takes a mapping, or a list of mappings")
                     continue
