@@ -50,7 +50,10 @@ class _PortTest:
 
 
 class PortChecks:
-    """Probes the ports of running tasks on demand. `has_names` tells whether this cluster provides VIPs."""
+    """Probes the ports of running tasks on demand.
+
+    `has_names` tells whether this cluster has service discovery, which provides the VIPs.
+    """
 
     def __init__(
         self, clock: Clock, effects: MarathonEffects, instances: Instances, has_names: Callable[[], bool]
@@ -65,7 +68,8 @@ class PortChecks:
     def follow(self, app_id: str, spec: RunSpec | None) -> None:
         """Forget the app's tasks that have ended, and start probing its ports that have a VIP.
 
-        That way the first diagnosis of the app already has their state. `spec` is None if the app was removed.
+        That way the state of these ports is already known when the app is first diagnosed. `spec` is the app's
+        definition, or None if the app was removed.
         """
         tests = self._tests.pop(app_id, {})
         if live_tests := {key: test for key, test in tests.items() if self._instances.find_by_task(key[0])}:
@@ -80,14 +84,15 @@ class PortChecks:
         return tuple(self._examine_port(spec, index, has_vip=index in vips) for index in indexes)
 
     def find_dead_vip(self, spec: RunSpec) -> Symptom | None:
-        """Return the symptom of the first port with a VIP that is still closed after `LISTEN_SECONDS`, or None."""
+        """Return a description of the first port with a VIP that is still closed after `LISTEN_SECONDS`, or None."""
         symptoms = [self._examine_port(spec, index, has_vip=True).symptom for index in self._list_vip_ports(spec)]
         return next((symptom for symptom in symptoms if symptom and symptom.seconds > symptom.start_seconds), None)
 
     def seconds_starting(self, instance: Instance) -> float:
         """Return how long an instance took to open its expected ports, or infinity if one is not open yet.
 
-        The expected ports are those with a health check or, failing that, those with a VIP, or else the mapped ones.
+        The expected ports are those with a health check. If there are none, they are those with a VIP. If there are
+        none of these either, they are the ports that are mapped into the container.
         """
         expected = (
             _list_checked_ports(instance.app) or self._list_vip_ports(instance.app) or _list_mapped_ports(instance.app)
@@ -102,7 +107,10 @@ class PortChecks:
         return took
 
     def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
-        """Record the result of a probe, and schedule another one unless the port is open."""
+        """Record the result of a probe, and schedule another one unless the port is open.
+
+        `probe.number` is the index of the port.
+        """
         test = self._tests.get(probe.app_id, {}).get((probe.task_id, probe.number))
         instance = self._instances.find_by_task(probe.task_id)
         if test is None or instance is None:
@@ -115,11 +123,12 @@ class PortChecks:
             test.state = PortState.OPEN if result.connected else PortState.UNKNOWN
 
         if test.state is not PortState.OPEN:
+            # The pause is a twentieth of the task's age, so a port that stays closed is probed less and less often.
             pause = min(max(_SHORTEST_PAUSE, self._seconds_running(instance) / 20), _LONGEST_PAUSE)
             self._clock.after(pause, lambda: self._try_again(probe, test))
 
     def _try_again(self, probe: Probe, test: _PortTest) -> None:
-        """Probe a port again if its task still exists and the result is still of interest. Otherwise forget it."""
+        """Probe a port again if its task still exists and the result is still of interest. Otherwise drop the test."""
         instance = self._instances.find_by_task(probe.task_id)
         is_asked_for = self._clock.monotonic() < test.asked_at + _INTEREST_SECONDS
         if instance and (is_asked_for or probe.number in self._list_vip_ports(instance.app)):
@@ -147,7 +156,7 @@ class PortChecks:
         )
 
     def _list_running(self, spec: RunSpec) -> list[Instance]:
-        """Return up to `_MOST_INSTANCES` running instances of the app's current configuration."""
+        """Return up to `_MAX_PROBED_INSTANCES` running instances of the app's current configuration."""
         running = (
             instance
             for instance in self._instances.list_by_app(spec.id)

@@ -13,17 +13,21 @@ The instances of an app are sorted into these sets:
       new      the others; `ready` once they run and have passed their checks
     leaving    those that should not run, but whose tasks have not ended yet
 
-Suspended instances are in neither set. An unreachable instance that was replaced is in neither set unless it is old.
-If it is kept as a *fallback* (see `fallbacks.py`), it is in neither set even then, and `reconcile` only decides when it
-is no longer needed.
+Three kinds of instances are neither staying nor leaving:
+
+- A *suspended* instance, which is stopped but keeps its persistent volumes.
+- A *fallback* (see `fallbacks.py`): an unreachable instance that was replaced, but is remembered because its task may
+  still serve clients. `reconcile` only decides when a fallback is no longer needed.
+- Any other unreachable instance that was replaced, unless an upgrade counts it as old.
 
 Invariants:
 
 - An instance counts as staying from when it is queued until Marathon decides to stop it. So the next call does not
   launch or kill for the same reason again.
-- An upgrade kills a serving instance only if the other serving ones and the ready ones make up the minimum. An upgrade
-  whose instances never become ready therefore stops there. `giving_way.py` makes an exception for an app without room.
-- An upgrade launches nothing beyond the maximum, and leaving instances count towards that.
+- An upgrade kills a serving instance only if the other serving ones and the ready ones make up the minimum. So an
+  upgrade stalls at that minimum if its new instances never become ready. `giving_way.py` makes an exception if the
+  agents have no room for the new instances.
+- An upgrade launches nothing beyond the maximum, and leaving instances count towards the maximum.
 """
 
 from __future__ import annotations
@@ -41,7 +45,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
 
 _REST_FACTOR = 3
-"""After an overlong run, the queue pauses for this many times its duration, up to `_LONGEST_REST_SECONDS`."""
+"""After an overlong run, the queue pauses for this many times the run's duration, up to `_LONGEST_REST_SECONDS`."""
 _LONGEST_REST_SECONDS = 0.25
 
 
@@ -59,14 +63,18 @@ class DesiredState(msgspec.Struct, frozen=True):
     keep: bool = False
     """Whether to kill nothing, even if there are too many instances.
 
-    A new leader repeats the first steps of a deployment, and must not undo what that had already reached.
+    A new leader repeats the first steps of a deployment. They must not kill instances that later steps had already
+    started under the previous leader.
     """
     remove: bool = False
     """Whether to remove the app, and release what is reserved for it."""
     count_before: int = 0
-    """In a deployment, the `count` that the app had before it."""
+    """In a deployment, the `count` that the app had before that deployment."""
     lacks_room: bool = False
-    """Whether a reservation is still too small for `app`, in which case no running instance is replaced yet."""
+    """Whether the resources reserved for an instance with persistent volumes are still too small for `app`.
+
+    No running instance is replaced while this is true.
+    """
 
 
 class ReconcileResult(NamedTuple):
@@ -113,12 +121,16 @@ def reconcile(desired: DesiredState, instances: Sequence[Instance], view: Health
 def _find_expendable(
     desired: DesiredState, fallbacks: list[Instance], others: list[Instance], view: HealthView, *, is_done: bool
 ) -> list[Instance]:
-    """Return the fallbacks that the app no longer needs. The app keeps one for each serving instance it lacks."""
+    """Return the fallbacks that the app no longer needs.
+
+    The app keeps one fallback for each serving instance that it lacks. `others` are its instances that are not
+    fallbacks, and `is_done` tells whether these have reached the desired state.
+    """
     serving = sum(map(view.serves, others))
     outdated: list[Instance] = []
     if desired.replace:
-        # An upgrade gives up an old fallback at the point where it could stop an old instance that serves, and at the
-        # latest when it ends. Doing so at its start would cause an outage if no new instance can be launched.
+        # An upgrade gives up an old fallback as soon as it could stop an old serving instance, and at the latest when
+        # the upgrade ends. Giving it up at the start would cause an outage if no new instance can be launched.
         configuration = config_version(desired.app)
         old = [instance for instance in fallbacks if config_version(instance.app) != configuration]
         min_serving, _ = compute_upgrade_limits(desired)
@@ -135,8 +147,8 @@ def _reach_state(desired: DesiredState, instances: Sequence[Instance], view: Hea
     outdated = {
         instance.id for instance in instances if desired.replace and config_version(instance.app) != configuration
     }
-    # Replaced unreachable instances count if they are outdated, so that they are killed and do not serve again when
-    # their agents return.
+    # UNREACHABLE_INACTIVE marks an unreachable instance that was replaced. It counts only if it is outdated, so that
+    # the upgrade kills it and it does not serve again when its agent returns.
     staying = [
         instance
         for instance in instances
@@ -176,7 +188,8 @@ def _is_awaited(desired: DesiredState, instance: Instance) -> bool:
     """Return whether the instance has to be ready before the desired state counts as reached."""
     if instance.created >= desired.since:
         return True
-    # An instance that a cancelled deployment created may be launched with the definition of the next one.
+    # An older instance is awaited too if its task is launched during this upgrade. That happens to an instance that a
+    # cancelled deployment had created.
     return desired.replace and (instance.task is None or instance.task.staged_at >= desired.since)
 
 
@@ -206,7 +219,8 @@ def _advance_upgrade(
     surplus_new = len(new) - desired.count
     if excess > 0:
         kill += select(desired.app, serving, excess, desired.kills, view.healthy)
-    # The successor could not start in its reservation, so stopping the running task would only cause an outage.
+    # The next task would not fit into the instance's reservation, so stopping the running one would only cause an
+    # outage.
     if desired.lacks_room:
         kill = [instance for instance in kill if instance.condition is not Condition.RUNNING]
     if surplus_new > 0:
@@ -223,7 +237,8 @@ def compute_upgrade_limits(desired: DesiredState) -> tuple[int, int]:
     # Without rounding, 100 * 0.07 is slightly more than 7, and would become 8.
     least = math.ceil(round(desired.count * strategy.minimumHealthCapacity, 6))
     if desired.app.resident:
-        # An additional instance would have empty volumes. Each is replaced in place, so one must be allowed to stop.
+        # The app has persistent volumes, and an additional instance would get empty ones. So each instance is replaced
+        # in place, and one must be allowed to stop.
         return min(least, desired.count - 1), desired.count
     most = desired.count + math.floor(round(desired.count * strategy.maximumOverCapacity, 6))
     # If no instance may stop and none may be added, the upgrade could never begin.
@@ -273,8 +288,8 @@ class ReconcileQueue:
         finally:
             self._is_running = False
 
-        # A very large app overruns its turn. Rest afterwards: a request needs several turns of the event loop, and must
-        # not have to wait for that app before each of them.
+        # A very large app can take longer than a turn. Rest afterwards: an HTTP request needs several turns of the
+        # event loop, and must not have to wait for that app before each of them.
         if (took := self._clock.monotonic() - began) > 2 * TURN_SECONDS:
             self._rests_until = self._clock.monotonic() + min(_REST_FACTOR * took, _LONGEST_REST_SECONDS)
         self.run_soon()

@@ -1,11 +1,12 @@
 """Records the tasks that Marathon gave up while they were unreachable, and that may still be running.
 
 Such tasks get no requests, and are killed if they return. The only purpose of a record is to show people that an app
-may have more copies than Marathon counts. It is dropped when the master reports the end of the task, or a day after the
-loss of its agent.
+may have more copies than Marathon counts. A record is dropped when the master reports the end of the task, or a day
+after the loss of its agent.
 
-A record is stored as an instance with the condition UnreachableInactive and the goal Decommissioned, because earlier
-releases of mesosctl simply remove those. It is never entered into the table of `Instances`.
+A record is stored as an instance with the condition UnreachableInactive and the goal Decommissioned. This form is safe
+after a downgrade, because earlier releases of mesosctl simply remove such instances. A record is never entered into
+`Instances`, the table of live instances.
 """
 
 from __future__ import annotations

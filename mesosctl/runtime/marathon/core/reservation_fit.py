@@ -33,8 +33,8 @@ class ReservationFit:
     """How an instance's reservation must change to fit the definition `spec`.
 
     The constructor computes everything. `idle` is the idle part of the reservation, and `free` has the agent's
-    unreserved resources. Each need is met from `idle` first and then from `free`, which adds to `to_reserve`. What
-    neither can supply is listed in `shortages` and `missing_ports`.
+    unreserved resources. Each need is met from `idle` first and then from `free`. What is taken from `free` is listed
+    in `to_reserve`, and what neither can supply in `shortages` and `missing_ports`.
     """
 
     def __init__(
@@ -54,7 +54,7 @@ class ReservationFit:
         """The unreserved resources that remain once `to_reserve` is reserved."""
         self.to_reserve: list[Resource] = []
         self.disks: dict[str, Resource] = {}
-        """The idle disk space that is to enlarge a volume or to become one, by the name of that volume."""
+        """For each volume that must be enlarged or created, by its name: the already reserved disk space to use."""
         self.shortages: list[Shortage] = []
         self.missing_ports: list[int] = []
         """The ports that are not available. 0 stands for any port."""
@@ -102,7 +102,10 @@ class ReservationFit:
         return self.surplus.take_scalar(name, reserved, self._own_roles) or ()
 
     def _find_ports(self, needed: Sequence[int], held: set[int]) -> None:
-        """Find the needed ports (0 is any) beyond those that the instance's tasks hold, or record them as missing."""
+        """Find the needed ports beyond those that the instance's tasks hold, or record them as missing.
+
+        In `needed`, 0 stands for any port.
+        """
         fixed = set(needed) - {0}
         any_port_count = needed.count(0) - len(held - fixed)
         for port in (*sorted(fixed - held), *[0] * any_port_count):
@@ -115,7 +118,7 @@ class ReservationFit:
 
 
 def _list_demands_in_use(instance: Instance) -> Sequence[Demand]:
-    """Return the demands of the instance's tasks that have not ended, including that of a pod's executor."""
+    """Return the resources needed by the instance's tasks that have not ended, and by a pod's executor."""
     if instance.task is None:
         return ()
     if not isinstance(instance.app, Pod):
@@ -133,7 +136,7 @@ def _sum_demands(parts: Iterable[Demand], name: str) -> float:
 
 
 def recorded_volumes(instance: Instance) -> tuple[VolumeRecord, ...]:
-    """Return the records of the instance's volumes.
+    """Return the records of the instance's volumes. A record's `path` is the name of its volume.
 
     If a record lacks a size, the size is taken from the definition that the instance last ran.
     """

@@ -7,8 +7,8 @@ instance that is already running keeps the name that it has.
 Second, an image may declare a `VOLUME` at which the app mounts nothing, so that the data go to an anonymous volume.
 `find_uncovered_volumes` reports such paths.
 
-The name and the `VOLUME`s of a running container come from the output of `docker inspect`, which both our Docker
-executor and Apache's attach to the task's status. An app with persistent volumes is called *resident*.
+The name and the `VOLUME`s of a running container come from the output of `docker inspect`, which the Docker executors
+of both mesosctl and Apache Mesos attach to the task's status. An app with persistent volumes is called *resident*.
 """
 
 from __future__ import annotations
@@ -52,8 +52,8 @@ def has_lasting_hostname(app: RunSpec) -> bool:
 def assign_hostname(instance: Instance, app: RunSpec, siblings: Iterable[Instance]) -> Instance:
     """Return the instance with the host name for its first launch, such as `db-shop-0` for `/shop/db`.
 
-    The name differs from those of its `siblings`, unless the app sets a host name itself. `has_lasting_hostname` must
-    be true of the app.
+    The name differs from those of `siblings`, the app's other instances, unless the app sets a host name itself. Call
+    this only if `has_lasting_hostname(app)` is true.
     """
     stem = "-".join(reversed(app.id.strip("/").split("/"))).replace(".", "-")[:_LONGEST_STEM]
     taken = {sibling.hostname for sibling in siblings}
@@ -80,9 +80,9 @@ def with_running_hostname(instance: Instance) -> Instance:
 def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[str]:
     """Return the `VOLUME` paths of a resident app's image at which the app mounts nothing.
 
-    They are known only if one of the instances runs that image. A mount above such a path does not cover it, because
-    Docker puts an anonymous volume on top. A mount below it does count, because the app's author has then chosen which
-    part to keep.
+    The paths are known only if one of the instances runs that image. A mount on a parent directory of such a path does
+    not cover it, because Docker puts an anonymous volume on top. A mount on a subdirectory does cover it, because the
+    app's author has then chosen which part to keep.
     """
     if not (app.resident and isinstance(app, App) and _get_image(app)):
         return []
@@ -105,6 +105,7 @@ def _list_mount_points(app: App) -> list[str]:
     assert app.container.docker
     for parameter in app.container.docker.parameters:
         if parameter.key in ("v", "volume"):
+            # The value is SOURCE:TARGET[:OPTIONS]. Without a colon it is an anonymous volume, which adds no path.
             paths += parameter.value.split(":")[1:2]
         elif parameter.key == "tmpfs":
             paths.append(parameter.value.partition(":")[0])

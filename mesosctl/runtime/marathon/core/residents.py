@@ -1,7 +1,13 @@
 """Stops, moves and resets instances with persistent volumes, so that a client can copy their data.
 
-Such an instance is called *resident*. Its *site* is the reservation, with the volumes, on which its tasks run. A *hold*
-keeps it stopped while a client reads or fills the volumes. A hold usually has a *lease*: it ends unless it is renewed.
+Words used here:
+
+    resident       an instance with persistent volumes
+    site           the reservation, with the volumes, on which an instance's tasks run
+    hold           keeps an instance stopped while a client reads or fills its volumes
+    lease          the time limit that a hold usually has: the hold ends unless the client renews it
+    suspended      stopped because the app was scaled down; the instance keeps its volumes
+    incarnation    the number of an instance's current or next task; it increases when a task ends
 
 Marathon never sees the data. To move an instance, a client takes these steps, each of which changes one stored record:
 
@@ -10,6 +16,9 @@ Marathon never sees the data. To move an instance, a client takes these steps, e
     switch    site and spare change places, unless a task has run since the copy began; the hold ends
     finish    the old site is released, once the instance is healthy or suspended
     cancel    the instance stays on the old site, or returns to it unless a process may have started on the copy
+
+`Instance.move.switched_at` is not a time. It is None before the switch, and then the first incarnation that may have
+written to the copy.
 
 If the host of an instance's volumes is lost, there are two ways to go on:
 
@@ -130,6 +139,7 @@ class ResidentInstances:
                 successors = (
                     instance for instance in self._instances.list_by_app(app_id) if instance.created >= event.at
                 )
+                # A successor without a task has also started once if its incarnation has increased.
                 has_started = any(instance.task or instance.incarnation > 1 for instance in successors)
                 losses.append(LostVolume(app=app_id, at=event.at, message=event.message, has_started=has_started))
         return losses
@@ -152,7 +162,7 @@ class ResidentInstances:
         # With two holders, the first to finish would start the task while the other is still copying.
         if instance.hold and instance.hold.reason != hold.reason:
             raise ResidentConflict(instance, f"is already held for {instance.hold.reason}")
-        # Marathon would only give the task up, and it could still be writing during the copy.
+        # Marathon cannot kill an unreachable task, only forget it. The task could still be writing during the copy.
         if instance.condition is Condition.UNREACHABLE:
             raise ResidentConflict(instance, "is unreachable, so its task cannot be stopped")
         # A renewal may arrive after the lease has expired. The client must then learn that its copy is out of date.
@@ -164,10 +174,11 @@ class ResidentInstances:
             message = f"instance on {instance.agent.host} stopped for {hold.reason}"
             self._history.record_incident(instance, EventKind.KILLED, message)
         if instance.hold != hold:
-            # Kill only after the store has caught up. A launch also waits for the store, and the kill must not overtake
-            # it.
+            # Kill only once the hold is stored. An earlier launch may still be waiting for the store, and the kill must
+            # not reach the master before that launch.
             self._instances.put(_replace(instance, hold=hold), lambda: self._kill_if_held(instance.id), quiet=True)
         if instance.site is None:
+            # Ask for offers, on which the launcher reserves a site.
             self._launcher.look_for_site()
 
     def release(self, instance: Instance, reason: str = "") -> None:
@@ -209,7 +220,7 @@ class ResidentInstances:
             raise ResidentConflict(instance, f"still has a task on {host}")
 
         if instance.task:
-            # This gives the task up, so that it is killed if its host returns.
+            # Killing an unreachable task makes Marathon forget it. It is really killed if its host returns.
             self._lifecycle.kill(instance)
             instance = self._instances.get(instance.id) or instance
         # The hold and the loss of the volumes are stored in one record, so no leader launches the instance on empty
@@ -263,7 +274,7 @@ class ResidentInstances:
             self._launcher.look_for_site()
 
     def switch(self, instance: Instance, incarnation: int, agent_id: str) -> None:
-        """Make the copy on this agent the instance's site, and end the hold.
+        """Make the spare on this agent, which now has a copy of the data, the instance's site. End the hold.
 
         `incarnation` is the one that the instance had when the copy was made.
         """
@@ -304,13 +315,14 @@ class ResidentInstances:
                 raise ResidentConflict(instance, "has run on the copy, so its old volumes are out of date")
             instance = _swap_site_and_spare(instance)
         self._instances.put(_replace(self._without_spare(instance), move=None), quiet=True)
+        # Ask for offers, because a reservation can only be released when it is offered.
         self._launcher.look_for_reservation()
 
     def give_up(self, instance: Instance, host: str) -> None:
         """Give up the instance's volumes on this host, whether they are its spare or its site.
 
-        If it loses its site, it returns to its original volumes provided that these are still up to date. Otherwise it
-        is removed, and a new instance replaces it.
+        If the instance loses its site just after a switch, it returns to its original volumes, provided that these are
+        still up to date. If it has no such volumes, it is removed, and a new instance replaces it.
         """
         site, spare = instance.site, instance.spare
         if spare and spare.agent.host == host:
@@ -325,7 +337,8 @@ class ResidentInstances:
     def _abandon_spare(self, instance: Instance) -> None:
         """End the move and forget the spare.
 
-        The spare's agent is leaving the cluster, so Marathon does not keep asking for an offer in order to release it.
+        The spare's agent is leaving the cluster, so Marathon asks for offers only once. It does not keep asking until
+        it can release the spare's reservation.
         """
         self._instances.put(_replace(instance, move=None, spare=None), quiet=True)
         self._launcher.look_for_reservation()
@@ -337,6 +350,7 @@ class ResidentInstances:
         return _replace(instance, spare=None)
 
     def _is_ready(self, instance: Instance) -> bool:
+        """Return whether the instance runs, is meant to keep running, and passes its health checks if it has any."""
         if instance.condition is not Condition.RUNNING or instance.goal is not Goal.RUNNING or instance.hold:
             return False
         return not instance.app.checked or bool(self._is_healthy(instance))
@@ -365,7 +379,7 @@ def _is_unused_since(instance: Instance, incarnation: int) -> bool:
 
 
 def _require_unused_since(instance: Instance, incarnation: int) -> None:
-    """Raise ResidentConflict if the instance has had a task since it waited with this incarnation."""
+    """Raise ResidentConflict if the instance has had a task since it was stopped with this incarnation."""
     if not _is_unused_since(instance, incarnation):
         raise ResidentConflict(instance, "has been started again, so its data may have changed")
 
@@ -380,7 +394,7 @@ def _awaits_first_start(instance: Instance) -> bool:
 def _get_launch_error(instance: Instance) -> str:
     """Return why the instance's first start on the copy has failed, or "".
 
-    The agent is compared because the last crash may also date from before the move.
+    The last crash counts only if it happened on the current agent. Otherwise it dates from before the move.
     """
     last, agent = instance.crashes, instance.agent
     return last.message if _awaits_first_start(instance) and last and agent and last.task.agent_id == agent.id else ""

@@ -1,7 +1,8 @@
 """Resizes the reservations of instances with persistent volumes when their app's definition changes.
 
 Such an instance (a *resident* one) runs on resources that are reserved for it on one agent, and is upgraded in place.
-If the new definition needs more or less, the launch queue lets `Resizer` add these operations to that agent's offers:
+If the new definition needs more or less, the launch queue lets `Resizer` answer that agent's offers with these
+operations:
 
     while the old task runs     RESERVE what is missing. No old task is stopped until all reservations have room.
     after it has ended          GROW_VOLUME and CREATE, on the reserved disk space. The next offer launches the task.
@@ -12,6 +13,9 @@ What is reserved in addition gets the labels of the existing reservation. DESTRO
 Each step follows from an offer and the definition, and counts as done only when a later offer shows its result. So no
 progress is stored: a new leader continues, and an operation that was lost with a master is repeated. There is one step
 per offer, because Apache Mesos does not allow a volume to be used in the same call that grows it.
+
+The *idle* resources of a reservation are those that no task uses, so that they appear in offers. An *obstacle* is a
+reason, shown to users, why a reservation cannot grow.
 """
 
 from __future__ import annotations
@@ -58,8 +62,9 @@ class _Stage(Enum):
     LACKING = auto()
     """No offer has shown yet that the reservation suffices."""
     SUFFICIENT = auto()
-    """The reservation suffices, but may have a surplus. With EXACT it has none."""
+    """The reservation suffices, but may have a surplus."""
     EXACT = auto()
+    """The reservation suffices, and has no surplus."""
 
 
 @dataclass
@@ -81,7 +86,8 @@ class _Resize:
 class Resizer:
     """Tracks which reservations do not fit their definition, and produces the operations that resize them.
 
-    `definition` returns the definition that an instance should run next.
+    `definition` returns the definition that an instance should run next. `faults` catches exceptions, so that an error
+    with one app does not affect the others.
     """
 
     def __init__(
@@ -127,6 +133,7 @@ class Resizer:
         if is_deploying:
             self._deployed_at[app_id] = None
         elif self._deployed_at.get(app_id) is None:
+            # The deployment has just ended. Look at the offers now, and again once a surplus may be released.
             self._deployed_at[app_id] = self._clock.monotonic()
             if any(instance.id in self._resizes for instance in instances):
                 self._want_offers()
@@ -145,7 +152,10 @@ class Resizer:
         return self.is_lacking(instance) and self._resizes[instance.id].operation is not None
 
     def is_unfinished(self, instance: Instance) -> bool:
-        """Return whether the instance still has to be resized, so that its next start needs a Marathon that can."""
+        """Return whether the instance's reservation or volumes still have to grow before its next start.
+
+        If so, only a release of Marathon that supports resizing can start the instance.
+        """
         sizes = {volume.path: volume.size for volume in recorded_volumes(instance)}
         defined = defined_sizes(self._definition(instance)) if sizes else {}
         return self.is_lacking(instance) or any(size > sizes.get(name, 0) for name, size in defined.items())
@@ -237,16 +247,18 @@ class Resizer:
         An instance with a task is returned unchanged. Return None if nothing should be done for it on this offer.
         """
         if instance.task:
-            # The offer of what a task has freed may arrive before the news of its end. That is not a surplus.
+            # If a task's volume is offered, the task has ended, although its status update has not arrived yet.
+            # Likewise, some containers of a pod may have ended. What they have freed must not be taken for a surplus.
             has_ended = any(volume.id in volumes_by_id(idle) for volume in recorded_volumes(instance))
             may_have_ended_in_part = isinstance(instance.app, Pod) and instance.id not in self._resizes
             return None if has_ended or may_have_ended_in_part else instance
 
         if instance.suspended and self._deployed_at.get(instance.app_id) is None:
-            # Volumes can never shrink again, so those of a suspended instance wait until the deployment has succeeded.
+            # A suspended instance is stopped, but keeps its volumes. A volume that has grown can never shrink again, so
+            # these volumes grow only once the deployment has succeeded.
             return None
         if instance.move and instance.hold:
-            # Its volumes are being copied.
+            # The instance is stopped for a move to another agent, and its volumes are being copied.
             return None
 
         volumes = find_offered_volumes(instance, self._definition(instance), idle)
@@ -317,6 +329,7 @@ class Resizer:
 
 
 def _is_resizable(instance: Instance) -> bool:
+    """Return whether the instance has a reservation on an agent, and is not being removed."""
     return instance.site is not None and instance.goal is not Goal.DECOMMISSIONED
 
 

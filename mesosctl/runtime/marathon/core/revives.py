@@ -21,7 +21,7 @@ from mesosctl.runtime.clock import Clock, Timer
 
 _RETRY_SECONDS = 1.0
 _LONGEST_PAUSE = 5.0
-"""The longest wait after the previous revive, which may have been lost."""
+"""The longest wait after the previous revive. There is a limit because that revive may have been lost."""
 _DECLINES_PER_SECOND, _DECLINES_AT_ONCE = 200, 1000
 """The budget's rate and its burst size. A declined offer costs the master and Marathon a millisecond or two."""
 
@@ -41,6 +41,7 @@ class Revives:
         self._revive = revive
         self._delays = delays
         self.sent = 0
+        """The number of revives that were sent."""
         self._last = -inf
         self._requested = inf
         """The earliest time for which a revive is requested."""
@@ -65,6 +66,7 @@ class Revives:
         """Note that the master has received answers to some offers, and charge the declined ones to the budget."""
         now = self._clock.monotonic()
         full_at = max(self._budget_full_at, now) + declined / _DECLINES_PER_SECOND
+        # Limit the debt to what is refilled during the longest pause.
         self._budget_full_at = min(full_at, now + _DECLINES_AT_ONCE / _DECLINES_PER_SECOND + _LONGEST_PAUSE)
         self._answered = True
         self._schedule()
@@ -102,5 +104,6 @@ class Revives:
         self._last = self._clock.monotonic()
         self.sent += 1
         self._revive()
+
         if later := [end for end in self._delays() if end > self._last]:
             self.request(min(later))

@@ -49,13 +49,16 @@ class RoomForApp:
                 placed.add_new(offer.agent)
                 turns.append(offer._replace(pool=match.left))
             elif match == (Reason.CONSTRAINT,):
-                # With GROUP_BY, the offer may fit once other groups have grown.
+                # Only a constraint refused this offer. With GROUP_BY, it may fit once other groups have grown. An offer
+                # that is refused for any other reason drops out.
                 misses += 1
                 turns.append(offer)
         return count <= 0
 
     def _simulate_offers_without(self, stopped: Sequence[Instance]) -> Iterable[RemainingOffer]:
-        """Return the offers as they would be once these instances have stopped, with their agents first."""
+        """Return the offers as they would be once these instances have stopped. The offers of their agents come
+        first.
+        """
         offers: dict[str, RemainingOffer] = {}
         for instance in stopped:
             if agent := instance.agent:

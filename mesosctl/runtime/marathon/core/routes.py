@@ -1,9 +1,9 @@
 """Computes the routes for the ingress, the HAProxy that sends outside requests to Marathon's apps.
 
-An app asks for a *route* to one of its ports through labels. Each route *claims* host names and a service port, and if
-several apps claim the same one, the most senior app gets it. `RouteTable` settles these claims, and adds to each route
-its *upstreams*, the tasks that can take requests. The result is served to the ingress, and `serving.py` compares it
-with what the ingress reports.
+An app asks for a *route* to one of its ports through labels. Each route *claims* host names and a service port (a port
+on which the ingress listens). If several apps make the same claim, the most senior app wins: see `_rank_by_seniority`.
+`RouteTable` settles these claims, and adds to each route its *upstreams*, the tasks that can take requests. The result
+is served to the ingress, and `serving.py` compares it with what the ingress reports.
 """
 
 from __future__ import annotations
@@ -53,7 +53,10 @@ class AppRoutes(NamedTuple):
     lost: dict[IngressClaim, str]
     """The app's claims that belong to another app, each with that app's id."""
     private_ports: set[int]
-    """The indexes of the service ports that are not published, by this app or by one that shares its tasks."""
+    """The indexes of the app's ports whose service port is not published.
+
+    The cause may be this app's labels, or those of another app in the same `HAPROXY_DEPLOYMENT_GROUP`.
+    """
 
     @property
     def problems(self) -> list[str]:
@@ -95,6 +98,7 @@ class RouteTable:
         hosts = tuple(host for host in requested.hosts if not app_routes.find_holder(requested, f"host name {host}"))
         port = None if app_routes.find_holder(requested, f"port {requested.port}") else requested.port
         publishes_port = requested.publishes_port and requested.index not in app_routes.private_ports
+        # The layout is the route without its tasks and their number, so scaling does not change its digest.
         layout = _replace(requested, hosts=hosts, port=port, publishes_port=publishes_port, instances=0)
 
         upstreams = tuple(sorted(self._list_upstreams(layout), key=lambda upstream: upstream.task))
@@ -133,7 +137,10 @@ class RouteTable:
 
 
 def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
-    """Add the lost claims and private ports that follow from sharing a `HAPROXY_DEPLOYMENT_GROUP`."""
+    """Add the lost claims and private ports of apps that have the same `HAPROXY_DEPLOYMENT_GROUP` label.
+
+    The ingress serves such apps together. `resolve_members` decides what each of them gets.
+    """
     for member in resolve_members(route for app_routes in apps.values() for route in app_routes.exposure.routes):
         app_routes = apps[member.route.app]
         for claim, holder in member.lost:
@@ -145,7 +152,7 @@ def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
 def _rank_by_seniority(app: App) -> tuple[bool, str, str]:
     """Return the sort key for competing claims: apps with ingress labels first, then the oldest configuration.
 
-    This only settles conflicts from before the cluster had an ingress. Later ones are refused.
+    This only settles conflicts from before the cluster had an ingress. Since then, the API refuses a conflicting claim.
     """
     return not has_labels(app), app.versionInfo.lastConfigChangeAt if app.versionInfo else app.version, app.id
 
@@ -153,7 +160,8 @@ def _rank_by_seniority(app: App) -> tuple[bool, str, str]:
 def _is_probed(app: App, route: IngressRoute) -> bool:
     """Return whether the ingress should test this port, because the definition shows that the app listens there.
 
-    Apps get a port by default, and many never use it.
+    A health check, an ingress label or a container port shows that. Merely having a port does not: apps get one by
+    default, and many never use it.
     """
     if route.checked or has_labels(app):
         return True
@@ -180,7 +188,7 @@ def _find_task_address(instance: Instance, index: int) -> tuple[str, int] | None
 def _compute_digest(value: object) -> str:
     """Return a short hash of the value.
 
-    The ingress only hands it back, so different releases need not use the same algorithm, but it must be allowed in
-    FIPS mode.
+    The ingress only hands the hash back, so different releases need not use the same algorithm. The algorithm must be
+    one that is allowed in FIPS mode.
     """
     return hashlib.sha256(msgspec.json.encode(value)).hexdigest()[:12]
