@@ -72,9 +72,14 @@ class PortChecks:
         definition, or None if the app was removed.
         """
         tests = self._tests.pop(app_id, {})
-        if live_tests := {key: test for key, test in tests.items() if self._instances.find_by_task(key[0])}:
+        live_tests = {
+            (task_id, index): test for (task_id, index), test in tests.items() if self._instances.find_by_task(task_id)
+        }
+        if live_tests:
             self._tests[app_id] = live_tests
+
         if spec:
+            # The result is not needed: asking starts the probes.
             self.find_dead_vip(spec)
 
     def list_ports(self, spec: RunSpec) -> tuple[AppPort, ...]:
@@ -144,15 +149,19 @@ class PortChecks:
         states = (self._query_state(instance, index) for instance in running)
         default_state = PortState.CLOSED if running else PortState.UNKNOWN
         state = next((state for state in states if state is not PortState.CLOSED), default_state)
+
+        symptom = None
+        if state is PortState.CLOSED:
+            longest_running = max(running, key=self._seconds_running)
+            symptom = self._describe_closed_port(longest_running, index, has_vip)
+
         return AppPort(
             index=index,
             name=port.name or "",
             container_port=getattr(port, "containerPort", None) or 0,
             has_vip=has_vip,
             state=state,
-            symptom=self._describe_closed_port(max(running, key=self._seconds_running), index, has_vip)
-            if state is PortState.CLOSED
-            else None,
+            symptom=symptom,
         )
 
     def _list_running(self, spec: RunSpec) -> list[Instance]:
@@ -216,7 +225,8 @@ class PortChecks:
         """Return the indexes of the app's ports that have a VIP, or none if this cluster provides no VIPs."""
         if not self._has_names():
             return []
-        return sorted({vip.port_index for vip in vip_labels(spec)[0] if vip.port_index < _MOST_PORTS})
+        vips, _errors = vip_labels(spec)
+        return sorted({vip.port_index for vip in vips if vip.port_index < _MOST_PORTS})
 
     def _seconds_running(self, instance: Instance) -> float:
         return max(0.0, self._clock.now() - instance.since)

@@ -104,7 +104,7 @@ def reconcile(desired: DesiredState, instances: Sequence[Instance], view: Health
     """Return the next actions that bring one app towards its desired state, given all its instances."""
     if desired.remove:
         kill = tuple(i for i in instances if i.goal is not Goal.DECOMMISSIONED)
-        return ReconcileResult(0, kill, not instances)
+        return ReconcileResult(launch=0, kill=kill, done=not instances)
 
     fallbacks = list(filter(is_fallback, instances))
     if not fallbacks:
@@ -126,7 +126,7 @@ def _find_expendable(
     The app keeps one fallback for each serving instance that it lacks. `others` are its instances that are not
     fallbacks, and `is_done` tells whether these have reached the desired state.
     """
-    serving = sum(map(view.serves, others))
+    serving_count = sum(map(view.serves, others))
     outdated: list[Instance] = []
     if desired.replace:
         # An upgrade gives up an old fallback as soon as it could stop an old serving instance, and at the latest when
@@ -134,11 +134,12 @@ def _find_expendable(
         configuration = config_version(desired.app)
         old = [instance for instance in fallbacks if config_version(instance.app) != configuration]
         min_serving, _ = compute_upgrade_limits(desired)
-        outdated = select_expendable(old, 0 if is_done else min_serving - serving, view.may_serve)
+        old_still_needed = 0 if is_done else min_serving - serving_count
+        outdated = select_expendable(old, old_still_needed, view.may_serve)
 
     outdated_ids = {instance.id for instance in outdated}
     rest = [instance for instance in fallbacks if instance.id not in outdated_ids]
-    return outdated + select_expendable(rest, desired.count - serving, view.may_serve)
+    return outdated + select_expendable(rest, desired.count - serving_count, view.may_serve)
 
 
 def _reach_state(desired: DesiredState, instances: Sequence[Instance], view: HealthView) -> ReconcileResult:
@@ -169,15 +170,16 @@ def _scale(
     """Return the actions that bring an app to its number of instances, without replacing any."""
     missing = desired.count - len(staying)
     if desired.keep:
-        return ReconcileResult(max(0, missing), (), missing <= 0)
+        return ReconcileResult(launch=max(0, missing), kill=(), done=missing <= 0)
 
     kill: tuple[Instance, ...] = ()
-    # A requested scale-down follows the app's kill selection. Any other surplus comes from unreachable instances that
+    surplus = -missing
+    # A requested scale-down follows the app's `killSelection`. Any other surplus comes from unreachable instances that
     # have returned.
-    if missing < 0 and (desired.kills or desired.count < desired.count_before):
-        kill = select(desired.app, staying, -missing, desired.kills, view.healthy)
-    elif missing < 0:
-        kill = select_surplus(desired.app, staying, -missing, view.healthy)
+    if surplus > 0 and (desired.kills or desired.count < desired.count_before):
+        kill = select(desired.app, staying, surplus, desired.kills, view.healthy)
+    elif surplus > 0:
+        kill = select_surplus(desired.app, staying, surplus, view.healthy)
 
     # Only this deployment's instances must be ready. One that was unhealthy before must not block scaling.
     done = not missing and not leaving and all(view.ready(i) for i in staying if _is_awaited(desired, i))
@@ -214,8 +216,12 @@ def _advance_upgrade(
         (serving if serves else kill).append(instance)
 
     old_still_needed = max(0, min_serving - ready)
-    # Until an instance's checks have been answered, as under a new leader, it is unknown whether it serves.
-    excess = sum(map(view.heard, serving)) - old_still_needed if old_still_needed else len(serving)
+    excess = len(serving)
+    if old_still_needed:
+        # Count only the instances whose checks have been answered. Of the others, as under a new leader, it is unknown
+        # whether they serve.
+        excess = sum(map(view.heard, serving)) - old_still_needed
+
     surplus_new = len(new) - desired.count
     if excess > 0:
         kill += select(desired.app, serving, excess, desired.kills, view.healthy)
@@ -228,21 +234,22 @@ def _advance_upgrade(
 
     # Tasks that are being killed still hold their resources. Old instances that are only queued hold none.
     existing = sum(i.condition is not Condition.SCHEDULED for i in old) + len(new) + len(leaving)
-    return ReconcileResult(max(0, min(desired.count - len(new), max_existing - existing)), tuple(kill), False)
+    launch = max(0, min(desired.count - len(new), max_existing - existing))
+    return ReconcileResult(launch, tuple(kill), done=False)
 
 
 def compute_upgrade_limits(desired: DesiredState) -> tuple[int, int]:
     """Return the minimum number of serving instances during an upgrade, and the maximum of existing ones."""
     strategy = desired.app.upgradeStrategy
     # Without rounding, 100 * 0.07 is slightly more than 7, and would become 8.
-    least = math.ceil(round(desired.count * strategy.minimumHealthCapacity, 6))
+    min_serving = math.ceil(round(desired.count * strategy.minimumHealthCapacity, 6))
     if desired.app.resident:
         # The app has persistent volumes, and an additional instance would get empty ones. So each instance is replaced
         # in place, and one must be allowed to stop.
-        return min(least, desired.count - 1), desired.count
-    most = desired.count + math.floor(round(desired.count * strategy.maximumOverCapacity, 6))
+        return min(min_serving, desired.count - 1), desired.count
+    max_existing = desired.count + math.floor(round(desired.count * strategy.maximumOverCapacity, 6))
     # If no instance may stop and none may be added, the upgrade could never begin.
-    return least, max(most, least + 1) if most <= least else most
+    return min_serving, max(max_existing, min_serving + 1)
 
 
 class ReconcileQueue:

@@ -77,18 +77,24 @@ class ReservationFit:
 
     def _find_disk(self, name: str, volume: PersistentVolume, existing: VolumeRecord | None) -> None:
         """Find the disk space that a volume needs beyond its existing size, or record a shortage."""
-        size, root = (volume.size - existing.size, existing.root) if existing else (volume.size, "")
-        if size <= 0:
+        if existing:
+            missing_size, disk_directory = volume.size - existing.size, existing.root
+        else:
+            missing_size, disk_directory = volume.size, ""
+        if missing_size <= 0:
             return
+
+        # A volume of the type "root" is on the agent's default disk. The other types need space on one separate disk,
+        # and an existing volume can only grow on the disk that it is on.
         if volume.type == "root":
-            if idle := self._find_scalar("disk", size):
+            if idle := self._find_scalar("disk", missing_size):
                 self.disks[name] = idle[0]
-        elif disk := self.surplus.take_disk(replace(volume, size=size), self._own_roles, root):
+        elif disk := self.surplus.take_disk(replace(volume, size=missing_size), self._own_roles, disk_directory):
             self.disks[name] = disk
-        elif disk := self.free.take_disk(replace(volume, size=size), _FREE, root):
+        elif disk := self.free.take_disk(replace(volume, size=missing_size), _FREE, disk_directory):
             self.to_reserve.append(disk)
         else:
-            self.shortages.append(Shortage("disk", size, self.free.largest_disk(volume, _FREE, root)))
+            self.shortages.append(Shortage("disk", missing_size, self.free.largest_disk(volume, _FREE, disk_directory)))
 
     def _find_scalar(self, name: str, amount: float) -> Sequence[Resource]:
         """Find an amount of a scalar resource, or record a shortage. Return the part that is already reserved."""
@@ -107,12 +113,16 @@ class ReservationFit:
         In `needed`, 0 stands for any port.
         """
         fixed = set(needed) - {0}
+        # Each held port that is not needed under its number satisfies one request for any port.
         any_port_count = needed.count(0) - len(held - fixed)
-        for port in (*sorted(fixed - held), *[0] * any_port_count):
+        ports_to_find = sorted(fixed - held) + [0] * any_port_count
+
+        for port in ports_to_find:
             if self.surplus.take_ports([port], self._own_roles, self._random):
                 continue
             if taken := self.free.take_ports([port], _FREE, self._random):
-                self.to_reserve += taken[1]
+                _numbers, resources = taken
+                self.to_reserve += resources
             else:
                 self.missing_ports.append(port)
 
@@ -128,8 +138,8 @@ def _list_demands_in_use(instance: Instance) -> Sequence[Demand]:
     return (executor, *(demand for demand, task in pairs if not task.condition.terminal))
 
 
-def _sum_demands(parts: Iterable[Demand], name: str) -> float:
-    return float(sum(round(getattr(part, name), 3) for part in parts))
+def _sum_demands(demands: Iterable[Demand], name: str) -> float:
+    return float(sum(round(getattr(demand, name), 3) for demand in demands))
 
 
 # The records of volumes.

@@ -27,7 +27,8 @@ from mesosctl.shared.marathon_model import App, RunSpec
 _LONGEST_STEM = 55
 """The longest name before the number. A host name has at most 63 characters in all."""
 _HOSTNAME = re.compile(r"[A-Za-z0-9_.-]{1,64}")
-_MOST_VOLUMES, _LONGEST_PATH = 10, 255
+_MAX_REPORTED_VOLUMES = 10
+_MAX_REPORTED_PATH_LENGTH = 255
 
 
 class _Config(msgspec.Struct, frozen=True, rename="pascal"):
@@ -57,8 +58,8 @@ def assign_hostname(instance: Instance, app: RunSpec, siblings: Iterable[Instanc
     """
     stem = "-".join(reversed(app.id.strip("/").split("/"))).replace(".", "-")[:_LONGEST_STEM]
     taken = {sibling.hostname for sibling in siblings}
-    free = next(name for number in count() if (name := f"{stem}-{number}") not in taken)
-    return msgspec.structs.replace(instance, hostname=_get_docker_parameter(app, "h", "hostname") or free)
+    first_free_name = next(name for number in count() if (name := f"{stem}-{number}") not in taken)
+    return msgspec.structs.replace(instance, hostname=_get_docker_parameter(app, "h", "hostname") or first_free_name)
 
 
 def hostname_at_launch(instance: Instance, app: RunSpec) -> str | None:
@@ -93,9 +94,11 @@ def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[
     declared = next((config.volumes for config in configs if config.volumes), {})
 
     mounted = [PurePosixPath(path) for path in _list_mount_points(app)]
-    exact = {posixpath.normpath(volume.containerPath) for volume in app.volumes}
-    paths = sorted({posixpath.normpath(path)[:_LONGEST_PATH] for path in declared} - exact)
-    return [path for path in paths if not any(mount.is_relative_to(path) for mount in mounted)][:_MOST_VOLUMES]
+    # At exactly its path, any volume of the app counts, even a secret or a read-only one.
+    volume_paths = {posixpath.normpath(volume.containerPath) for volume in app.volumes}
+    paths = sorted({posixpath.normpath(path)[:_MAX_REPORTED_PATH_LENGTH] for path in declared} - volume_paths)
+    uncovered = [path for path in paths if not any(mount.is_relative_to(path) for mount in mounted)]
+    return uncovered[:_MAX_REPORTED_VOLUMES]
 
 
 def _list_mount_points(app: App) -> list[str]:
@@ -121,11 +124,9 @@ def _get_image(app: RunSpec) -> str | None:
 def _get_docker_parameter(app: RunSpec, *keys: str) -> str | None:
     """Return the value of the app's last Docker parameter that has one of these keys, or None."""
     docker = app.container.docker if isinstance(app, App) and app.container else None
-    return (
-        next((parameter.value for parameter in reversed(docker.parameters) if parameter.key in keys), None)
-        if docker
-        else None
-    )
+    if not docker:
+        return None
+    return next((parameter.value for parameter in reversed(docker.parameters) if parameter.key in keys), None)
 
 
 def _read_container_config(instance: Instance) -> _Config:

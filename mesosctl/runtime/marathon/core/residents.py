@@ -286,7 +286,7 @@ class ResidentInstances:
         _require_unused_since(instance, incarnation)
         if stage is not MoveStage.RESERVED or spare is None or spare.agent.id != agent_id:
             raise ResidentConflict(instance, f"has no spare volumes on the agent {agent_id}")
-        if site and not _volume_names(site) <= _volume_names(spare):
+        if site and not _volume_names(site).issubset(_volume_names(spare)):
             raise ResidentConflict(instance, "has got another volume since its move began")
 
         # The switch and the end of the hold are stored in one record, so no leader finds only one of them.
@@ -396,8 +396,10 @@ def _get_launch_error(instance: Instance) -> str:
 
     The last crash counts only if it happened on the current agent. Otherwise it dates from before the move.
     """
-    last, agent = instance.crashes, instance.agent
-    return last.message if _awaits_first_start(instance) and last and agent and last.task.agent_id == agent.id else ""
+    crashes, agent = instance.crashes, instance.agent
+    if _awaits_first_start(instance) and crashes and agent and crashes.task.agent_id == agent.id:
+        return crashes.message
+    return ""
 
 
 def _can_return(instance: Instance) -> bool:

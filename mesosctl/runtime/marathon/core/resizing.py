@@ -125,10 +125,10 @@ class Resizer:
         instances = [instance for instance in self._instances.list_by_app(app_id) if _is_resizable(instance)]
         for instance in instances:
             known_resize = self._resizes.get(instance.id)
-            if (known_resize or self._has_changed_needs(instance)) and self._get_or_start_resize(
-                instance
-            ) is not known_resize:
-                self._want_offers()
+            if known_resize or self._has_changed_needs(instance):
+                resize = self._get_or_start_resize(instance)
+                if resize is not known_resize:
+                    self._want_offers()
 
         if is_deploying:
             self._deployed_at[app_id] = None
@@ -209,24 +209,26 @@ class Resizer:
         assert instance.reservation
         reservation_id = instance.reservation.id
         idle = remaining.reserved.get(reservation_id, ())
-        observed = self._sync_volumes_with_offer(instance, idle)
-        if observed is None:
+        synced = self._sync_volumes_with_offer(instance, idle)
+        if synced is None:
             return remaining.pool, []
 
-        fit = self._compute_fit(observed, idle, remaining.pool)
-        needs_volumes = bool(fit.disks) and observed.task is None
+        fit = self._compute_fit(synced, idle, remaining.pool)
+        needs_volumes = bool(fit.disks) and synced.task is None
         is_lacking = fit.is_short or bool(fit.to_reserve) or needs_volumes
         surplus = fit.surplus.resources()
-        if not (is_lacking or surplus or observed.id in self._resizes):
+        if not (is_lacking or surplus or synced.id in self._resizes):
             return remaining.pool, []
 
-        resize = self._get_or_start_resize(observed)
+        resize = self._get_or_start_resize(synced)
         if not is_lacking:
-            self._set_stage(observed, resize, _Stage.SUFFICIENT if surplus else _Stage.EXACT)
-            unreserve = _Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(surplus))
-            return remaining.pool, [unreserve] if surplus and self._has_proven_itself(observed) else []
+            self._set_stage(synced, resize, _Stage.SUFFICIENT if surplus else _Stage.EXACT)
+            if surplus and self._has_proven_itself(synced):
+                unreserve = _Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(surplus))
+                return remaining.pool, [unreserve]
+            return remaining.pool, []
 
-        self._set_stage(observed, resize, _Stage.LACKING)
+        self._set_stage(synced, resize, _Stage.LACKING)
         # Reserve nothing unless the agent has room for everything.
         if fit.is_short:
             resize.obstacle = make_no_room_obstacle(remaining.agent.host, fit.shortages, fit.missing_ports)
@@ -235,9 +237,9 @@ class Resizer:
         if fit.to_reserve:
             options = self._options
             reserved = reserve(fit.to_reserve, reservation_id, framework_id, options.role, options.principal or "")
-            operations = make_reserve_operations(reserved, ())
+            operations = make_reserve_operations(reserved, volumes=())
         else:
-            operations = self._make_volume_operations(observed, fit, idle)
+            operations = self._make_volume_operations(synced, fit, idle)
         self._count_attempt(resize, operations[0], remaining.agent.host)
         return fit.free, operations
 
@@ -314,7 +316,8 @@ class Resizer:
         situation = (instance.reservation.id, task_id, _summarize_needs(self._definition(instance)))
         resize = self._resizes.get(instance.id)
         if resize is None or resize.situation != situation:
-            needs_more = self._compute_fit(instance, (), ResourcePool(())).is_short
+            # With nothing on offer, any need beyond what the instance already uses shows as a shortage.
+            needs_more = self._compute_fit(instance, idle=(), free=ResourcePool(())).is_short
             stage = _Stage.LACKING if needs_more else _Stage.SUFFICIENT
             resize = self._resizes[instance.id] = _Resize(situation, self._clock.monotonic(), stage)
         return resize

@@ -57,9 +57,13 @@ class Revives:
         `delay_ends` is the end of the app's backoff, if the app has ever failed. The revive is not sent before then.
         """
         is_retry = delay_ends and delay_ends + _RETRY_SECONDS > self._clock.monotonic()
-        at = max(delay_ends, self._last + _RETRY_SECONDS) if is_retry and self._interval is None else delay_ends
-        if at < self._requested:
-            self._requested = at
+        send_at = delay_ends
+        if is_retry and self._interval is None:
+            # The app's backoff is still running or has only just ended, so the limit for crash loops applies.
+            send_at = max(delay_ends, self._last + _RETRY_SECONDS)
+
+        if send_at < self._requested:
+            self._requested = send_at
             self._schedule()
 
     def record_answers(self, declined: int) -> None:
@@ -84,8 +88,12 @@ class Revives:
         """Return the earliest time at which the rules allow the next revive."""
         if self._interval is not None:
             return self._last + self._interval
+        latest = self._last + _LONGEST_PAUSE
+        if not self._answered:
+            return latest
+        # The budget is no longer overdrawn from this time on.
         affordable_at = self._budget_full_at - _DECLINES_AT_ONCE / _DECLINES_PER_SECOND
-        return min(affordable_at if self._answered else inf, self._last + _LONGEST_PAUSE)
+        return min(affordable_at, latest)
 
     def _schedule(self) -> None:
         """Send the requested revive if it is due, or else set the timer for it."""
@@ -100,7 +108,9 @@ class Revives:
 
     def _send(self) -> None:
         """Send a revive, and request the next one for the first app whose backoff has not ended yet."""
-        self._timer, self._requested, self._answered = None, inf, False
+        self._timer = None
+        self._requested = inf
+        self._answered = False
         self._last = self._clock.monotonic()
         self.sent += 1
         self._revive()

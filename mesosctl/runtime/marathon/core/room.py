@@ -38,21 +38,22 @@ class RoomForApp:
     def suffices(self, count: int, without: Sequence[Instance] = ()) -> bool:
         """Return whether `count` more instances would fit once the instances in `without` have stopped."""
         placed = self._placed.without(without, config_version(self._app))
-        turns, misses = deque(self._simulate_offers_without(without)), 0
+        offers = deque(self._simulate_offers_without(without))
+        misses = 0
 
         # The offers take turns. Give up after a whole round in which none of them took an instance.
-        while count > 0 and misses < len(turns):
-            offer = turns.popleft()
+        while count > 0 and misses < len(offers):
+            offer = offers.popleft()
             match = self._matcher.match(self._app, offer, placed, self._now)
             if isinstance(match, Match):
                 count, misses = count - 1, 0
                 placed.add_new(offer.agent)
-                turns.append(offer._replace(pool=match.left))
+                offers.append(offer._replace(pool=match.left))
             elif match == (Reason.CONSTRAINT,):
                 # Only a constraint refused this offer. With GROUP_BY, it may fit once other groups have grown. An offer
                 # that is refused for any other reason drops out.
                 misses += 1
-                turns.append(offer)
+                offers.append(offer)
         return count <= 0
 
     def _simulate_offers_without(self, stopped: Sequence[Instance]) -> Iterable[RemainingOffer]:
@@ -63,23 +64,26 @@ class RoomForApp:
         for instance in stopped:
             if agent := instance.agent:
                 offer = offers.get(agent.id) or self._offers.get(agent.id) or _make_empty_offer(agent)
-                free = Resources.from_messages(offer.pool.resources()).to_unallocated() + self._sum_used_resources(
-                    instance
-                )
+                unused = Resources.from_messages(offer.pool.resources()).to_unallocated()
+                free = unused + self._sum_used_resources(instance)
                 offers[agent.id] = offer._replace(pool=ResourcePool(free.to_messages(Form.REFINED)))
         return [*offers.values(), *(offer for id, offer in self._offers.items() if id not in offers)]
 
     def _sum_used_resources(self, instance: Instance) -> Resources:
         """Return the resources that the instance would free by stopping, including its host ports."""
-        parts = list_demands(instance.app)
+        demands = list_demands(instance.app)
+        # Build the resources in Mesos' text form, such as "cpus:0.500;mem:64.000;ports:[31000-31000]".
         amounts = [
-            f"{name}:{sum(getattr(part, name) for part in parts):.3f}" for name in ("cpus", "mem", "disk", "gpus")
+            f"{name}:{sum(getattr(demand, name) for demand in demands):.3f}" for name in ("cpus", "mem", "disk", "gpus")
         ]
         if ports := [f"{port}-{port}" for task in instance.tasks for port in task.host_ports]:
             amounts.append(f"ports:[{','.join(ports)}]")
-        return Resources.parse(";".join(amounts), default_role=next(iter(self._matcher.roles(instance.app))))
+
+        # Any role will do whose resources the app accepts.
+        role = next(iter(self._matcher.roles(instance.app)))
+        return Resources.parse(";".join(amounts), default_role=role)
 
 
 def _make_empty_offer(agent: TaskAgent) -> RemainingOffer:
     offer = Offer(id=OfferID(""), framework_id=FrameworkID(""), agent_id=AgentID(agent.id), hostname=agent.host)
-    return RemainingOffer(offer, agent, ResourcePool(()), {})
+    return RemainingOffer(offer, agent, pool=ResourcePool(()), reserved={})

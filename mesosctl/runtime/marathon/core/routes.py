@@ -68,8 +68,10 @@ class AppRoutes(NamedTuple):
 
         `name` identifies the claim, as in `host name a.example` or `port 10000`.
         """
-        claims = (claim for claim in route.claims if claim.name == name and claim in self.lost)
-        return next((self.lost[claim] for claim in claims), None) if self.lost else None
+        if not self.lost:
+            return None
+        lost_claims = (claim for claim in route.claims if claim.name == name and claim in self.lost)
+        return next((self.lost[claim] for claim in lost_claims), None)
 
 
 class LiveRoute(NamedTuple):
@@ -103,7 +105,7 @@ class RouteTable:
 
         upstreams = tuple(sorted(self._list_upstreams(layout), key=lambda upstream: upstream.task))
         revision = RouteRevision(
-            _compute_digest(layout), _compute_digest(upstreams), _is_probed(app_routes.app, layout)
+            layout=_compute_digest(layout), tasks=_compute_digest(upstreams), probed=_is_probed(app_routes.app, layout)
         )
         return LiveRoute(_replace(layout, instances=app_routes.app.instances, upstreams=upstreams), revision)
 
@@ -111,18 +113,19 @@ class RouteTable:
         """Give each host name and port to the most senior app that claims it, and return the routes by app id."""
         holders: dict[IngressClaim, IngressRoute] = {}
         settled = {}
-        for app in sorted(
-            (spec for spec in self._workloads.specs.values() if isinstance(spec, App)), key=_rank_by_seniority
-        ):
+        apps = (spec for spec in self._workloads.specs.values() if isinstance(spec, App))
+        for app in sorted(apps, key=_rank_by_seniority):
             cached = self._apps.get(app.id)
-            exposed = cached.exposure if cached and cached.app is app else compute_exposure(app)
+            exposure = cached.exposure if cached and cached.app is app else compute_exposure(app)
+
             lost = {}
-            for route in (*exposed.refused, *exposed.routes):
+            # A route that is refused for a wrong label still keeps its claims from other apps.
+            for route in (*exposure.refused, *exposure.routes):
                 for claim in sorted(route.claims):
                     holder = holders.setdefault(claim, route)
                     if holder.owner != route.owner:
                         lost[claim] = holder.app
-            settled[app.id] = AppRoutes(app, exposed, lost, set())
+            settled[app.id] = AppRoutes(app, exposure, lost, private_ports=set())
 
         _settle_deployment_groups(settled)
         return settled
@@ -141,7 +144,8 @@ def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
 
     The ingress serves such apps together. `resolve_members` decides what each of them gets.
     """
-    for member in resolve_members(route for app_routes in apps.values() for route in app_routes.exposure.routes):
+    routes = (route for app_routes in apps.values() for route in app_routes.exposure.routes)
+    for member in resolve_members(routes):
         app_routes = apps[member.route.app]
         for claim, holder in member.lost:
             app_routes.lost.setdefault(claim, holder)
@@ -154,7 +158,8 @@ def _rank_by_seniority(app: App) -> tuple[bool, str, str]:
 
     This only settles conflicts from before the cluster had an ingress. Since then, the API refuses a conflicting claim.
     """
-    return not has_labels(app), app.versionInfo.lastConfigChangeAt if app.versionInfo else app.version, app.id
+    configured_at = app.versionInfo.lastConfigChangeAt if app.versionInfo else app.version
+    return not has_labels(app), configured_at, app.id
 
 
 def _is_probed(app: App, route: IngressRoute) -> bool:
