@@ -1,8 +1,8 @@
 """Decides whether the agent rejects the tasks that the master has sent to it.
 
-`core.py` asks before it launches anything. The agent rejects a task rather than run it in another way than was
-requested. A rejection is a pair: the terminal state for the tasks, and an `Ending` with the reason and the message for
-their status update.
+`core.py` calls these checks before it launches anything. The agent rejects a task rather than run it in another way
+than was requested. A rejection is a pair: the terminal state for the tasks, and an `Ending` with the reason and the
+message for their status update.
 """
 
 from __future__ import annotations
@@ -32,7 +32,10 @@ def explain_unsupported_executor(executor: ExecutorInfo) -> str | None:
 def reject_if_volume_unusable(
     resources: Iterable[Resource], set_aside: Iterable[UnusableVolume]
 ) -> tuple[TaskState, Ending] | None:
-    """Return a rejection if the resources include one of the unusable persistent volumes in `set_aside`, or None."""
+    """Return a rejection if the resources include one of the persistent volumes in `set_aside`, or None.
+
+    `set_aside` lists the volumes that the agent has found to be unusable.
+    """
     needed = {volume_key(resource) for resource in resources if is_volume(resource)}
     for unusable in set_aside:
         if volume_key(unusable.volume) in needed:
@@ -44,7 +47,7 @@ def reject_if_volume_unusable(
 def reject_if_unauthorized(
     framework: FrameworkInfo, tasks: tuple[TaskInfo, ...], acls: Acls | None, *, group: bool
 ) -> tuple[TaskState, Ending] | None:
-    """Return a rejection if the access control lists forbid the framework to run a task as its user, or None.
+    """Return a rejection if the access control lists forbid the framework to run a task as that task's user, or None.
 
     `group` says whether the tasks were launched as a task group.
     """
@@ -69,8 +72,8 @@ def reject_if_executor_unavailable(
     """Return a rejection if the executor `info` is unsupported or has stopped, or its framework is being shut down.
 
     Returns None if the tasks can run. `executor` is the agent's record of the executor with that id, if it has one.
-    `expected` means that the master believes the executor to be running. A new one must not be started then, because
-    the master has not accounted for its resources.
+    `expected` means that the master believes the executor to be running. The agent must not start a new executor then,
+    because the master has not accounted for a new executor's resources.
     """
     if problem := explain_unsupported_executor(info):
         return TaskState.TASK_FAILED, Ending(TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED, problem)

@@ -64,10 +64,11 @@ def user_of(framework: FrameworkRecord, executor: ExecutorRecord) -> str:
 
 
 def check_entry(agent: Agent, permit: Permit, container_id: ContainerID, user: str | None) -> None:
-    """Raise Refusal (403) unless a login that is not an administrator may enter a task through a nested container.
+    """Raise Refusal (403) unless a user who is not an administrator may run a command inside a task's container.
 
-    Only a `deploy` login may, only for its own apps, and only if it cannot act as root on the host from there. `user`
-    is the user that the nested container runs as.
+    The command runs in the nested container `container_id`, as the Unix user `user`. Only an account of the kind
+    `deploy` may do that, only in the apps of its own Marathon groups, and only if it cannot act as root on the host
+    from there.
     """
     owners = agent.registry.find_container(root_of(container_id).value)
     if container_id.parent is None or owners is None or not permit.may_deploy(app_of(owners[1])):
@@ -95,8 +96,8 @@ def check_container(
     """Raise Refusal (403) unless the caller may perform the ACL action `action` on a container.
 
     An executor may only act within its own container. Other callers need the permission for the user of the container's
-    executor. For a top-level container that has no executor, the action `standalone` is checked instead, if it is
-    given.
+    executor. A standalone container is a top-level one that has no executor. For such a container, the action
+    `standalone` is checked instead, if it is given.
     """
     root = root_of(container_id)
     if caller and caller.container_id:
@@ -134,8 +135,8 @@ def check_launch(
 def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: ContainerID, user: str | None) -> None:
     """Raise Refusal (403) if an executor would gain rights on the host by launching this container as `user`.
 
-    An executor may use its own user and those of its tasks, or any user if it runs as root. Every other user must be
-    allowed by the ACL `run_tasks`, which must have rules.
+    An executor may use its own user and the users of its tasks, or any user if it runs as root. For every other user,
+    the ACLs must have rules for the action `run_tasks`, and must allow that user.
     """
     running = agent.registry.find_container(root_of(container_id).value)
     if running is None or container_id.parent is None:
@@ -177,6 +178,7 @@ def _copy_visible_tasks(framework: FrameworkRecord, executor: ExecutorRecord, pe
     """Return a copy of an executor's record with only the tasks that the caller may see."""
 
     def is_visible(task: TaskRecord) -> bool:
+        # The task's user is that of its command, or else that of its executor's command, or else the framework's.
         commands = (task.info.command, task.info.executor and task.info.executor.command)
         users = (command.user for command in commands if command and command.user)
         return permit.allows("view_tasks", next(users, None) or framework.info.user)

@@ -1,8 +1,8 @@
 """Helps an agent that has fewer resources than its tasks and reservations hold, as after its machine was shrunk.
 
-Dropping a reservation could lose the volume of a database, and a master admits an agent only if its resources contain
-its reservations. So the agent registers with ("claims") as much as is held, although it has less. Nothing of that
-resource is then left to offer. The agent lowers its claim again as tasks and reservations are released.
+Dropping a reservation could lose the volume of a database, and a master admits an agent only if the agent's resources
+contain its reservations. So the agent overstates its resources: it "claims" as much as is held, although it has less.
+Nothing of that resource is then left to offer. The agent lowers its claim again as tasks and reservations are released.
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ _IN_MEGABYTES = ("mem", "disk")
 def sum_held_resources(checkpointed: Iterable[Resource], executors: Iterable[ExecutorRecord]) -> Resources:
     """Return the dynamic reservations and volumes (`checkpointed`), plus what executors and tasks use outside them.
 
-    The overhead of a command executor is left out, because the master does not count it either.
+    For a task that is run by the built-in command executor, only the task counts. The master does not count that
+    executor's own resources either.
     """
     parts: list[Resources] = []
     for executor in executors:
@@ -31,7 +32,9 @@ def sum_held_resources(checkpointed: Iterable[Resource], executors: Iterable[Exe
 
 
 def find_shortfalls(real: Resources, claimed: Resources) -> Iterator[SetAside]:
-    """Yield a report for each resource of which the agent claims more than it really has."""
+    """Yield a `SetAside`, a report for operators, for each resource of which the agent claims more than it really
+    has.
+    """
     amounts = dict(real.items())
     for kind, amount in claimed.items():
         if kind not in amounts or not covers(amounts[kind], amount):

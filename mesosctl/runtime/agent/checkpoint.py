@@ -1,17 +1,17 @@
 """Defines and writes the agent's checkpoint: the files in `work_dir/meta` from which a restarted agent recovers.
 
 The layout is that of Apache Mesos (src/slave/paths.hpp), but the files are encoded as JSON. A "run" is one container
-of an executor.
+of an executor. Mesos does not have the files that are marked with *. Their modules are in this folder.
 
     boot_id
-    starts                                      how often the agent has started, and the format (not in Apache Mesos)
+    starts *                                    how often the agent has started, and the version of the file format
     resources/resources.info                    dynamic reservations and persistent volumes
-    reserve, reserve.inodes/                    see `mesosctl.runtime.agent.reserve` (not in Apache Mesos)
-    volumes.created                             see `mesosctl.runtime.agent.volume_keeper` (not in Apache Mesos)
-    volumes.evicted                             see `mesosctl.runtime.agent.evictions` (not in Apache Mesos)
+    reserve, reserve.inodes/ *                  space that the agent holds back for a full disk (`reserve.py`)
+    volumes.created *                           see `volume_keeper.py`
+    volumes.evicted *                           see `evictions.py`
     slaves/latest                               a link to the folder of the newest agent id
     slaves/AGENT/slave.info
-    slaves/AGENT/journal                        see `mesosctl.runtime.agent.journal`
+    slaves/AGENT/journal                        see `journal.py`
     slaves/AGENT/frameworks/FRAMEWORK/framework.info
         …/executors/EXECUTOR/executor.info
             …/runs/CONTAINER/run.info, pids/forked.pid, pids/libprocess.pid, executor.sentinel
@@ -60,11 +60,13 @@ class RunInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     directory: str = field(name="directory")
     user: str | None = field(name="user")
     is_command: bool = field(name="is_command")
+    """Whether this is the built-in executor for a task that has only a command."""
     launched_at: float = field(name="launched_at")
     recovery_timeout: float | None = field(name="recovery_timeout", default=None)
-    """How long the executor waits for an absent agent, from which `stop-cluster` reports a deadline.
+    """How many seconds the executor waits for an absent agent before it stops its tasks.
 
-    Releases before 0.6 did not write it.
+    `mesosctl stop-cluster` uses this to tell the operator by when the agent must be back. Releases before 0.6 did not
+    write it.
     """
 
 
@@ -144,7 +146,9 @@ class Store(Protocol):
         """Replace a file in the agent's folder."""
 
     def add(self, path: str, line: bytes) -> None:
-        """Append a line to a file in the agent's folder. Not allowed once the run has its `SENTINEL` file."""
+        """Append a line to a file in the agent's folder. Not allowed in the folder of a run that has its `SENTINEL`
+        file.
+        """
 
     def remove(self, folder: str) -> None:
         """Delete a folder in the agent's folder."""

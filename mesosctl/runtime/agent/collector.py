@@ -11,8 +11,10 @@ item is under enough pressure. `Pressure` compares the free space with the "head
     trash that is less than a day old                       at `Pressure.FULL`, if that lowers the pressure
 
 The trash holds the data of destroyed persistent volumes. The last two rows are "valuable": users would miss them. If
-other programs have filled a disk, deleting all of them may not lower its pressure, and then they are kept. They are
-also kept while the collector waits for Docker or a framework to say whether something cheaper can be deleted.
+other programs have filled a disk, deleting all valuable items may not lower its pressure, and then they are kept. They
+are also kept while the collector waits for Docker or a framework to say whether something cheaper can be deleted.
+
+A "place" is a directory that stands for the file system on which it lies. A "device" is the number of a file system.
 """
 
 from __future__ import annotations
@@ -35,6 +37,9 @@ log = logging.getLogger(__name__)
 
 _CHEAP_KINDS = (Kind.CACHED_FILE, Kind.CONTAINER, Kind.IMAGE)
 _VALUABLE_KINDS = (Kind.RECENT_SANDBOX, Kind.CONTAINER_WITH_DATA, Kind.TRASH, Kind.WAITING_DATA)
+"""`CONTAINER_WITH_DATA` is a finished Docker container with data in anonymous volumes. `WAITING_DATA` is an item of the
+trash that is being restored, and waits for its app.
+"""
 
 _POLL_SECONDS = 1.0
 _FULL_SECONDS = 5.0
@@ -97,10 +102,10 @@ class Collector:
         self._owners += owners
 
     async def run(self, interval: float, reserve: Reserve) -> None:
-        """Poll the disks forever. Collect when one comes under pressure, and every `interval` seconds while it stays
-        so.
+        """Poll the disks forever, and collect garbage when one comes under pressure.
 
-        Before each poll, also refill `reserve`, the disk space that the agent holds back for its own files.
+        While the pressure lasts, the round is repeated every `interval` seconds. Before each poll, also refill
+        `reserve`, the disk space that the agent holds back for its own files.
         """
         last_round, after_last_round = -math.inf, dict[int, DiskSpace]()
         while True:
@@ -116,6 +121,7 @@ class Collector:
                     await self.collect()
                 last_round, after_last_round = self._monotonic(), await self._measure_watched_disks()
             elif all(space.pressure(self._headroom) < Pressure.SHORT for space in disks.values()):
+                # No disk is short of space. The next shortage begins a new wait for answers about cheaper garbage.
                 self._undecided_since.clear()
 
     async def collect(self) -> None:
@@ -135,7 +141,8 @@ class Collector:
     async def relieve_full_disk(self, place: Path) -> None:
         """Make room for a starting agent if the disk that holds `place` is full.
 
-        Volumes and the trash are spared. Images would be cheaper to lose, but no framework can be asked about them yet.
+        Volumes and the trash are spared. They must not go before unused images, and an agent that is still starting
+        cannot ask the frameworks which images are unused.
         """
         for device in _measure_file_systems([place]):
             await self._run_round(_Round(0.0, Kind.RECENT_SANDBOX, device))
@@ -240,10 +247,10 @@ class Collector:
                     await self._free(round, (Kind.IMAGE,), Pressure.FILLING)
 
     def _spare_negligible_sandboxes(self, round: _Round, candidates: list[Garbage]) -> list[Garbage]:
-        """Return the candidates, without the recent sandboxes if deleting all of them would free next to nothing.
+        """Return the candidates, without the recent sandboxes if deleting all of those would free next to nothing.
 
-        Otherwise a disk that runs short after every deployment would never keep the logs of a failed one. If a disk is
-        full, the sandboxes are not spared.
+        Otherwise a disk that runs short after every deployment would never keep the logs of a failed deployment. If a
+        disk is full, the sandboxes are not spared.
         """
         sandboxes = [garbage for garbage in candidates if garbage.kind is Kind.RECENT_SANDBOX]
         totals: dict[int, Amount] = {}
@@ -262,8 +269,7 @@ class Collector:
         return [garbage for garbage in candidates if garbage.kind is not Kind.RECENT_SANDBOX]
 
     def _awaits_answer(self, round: _Round, device: int, space: DiskSpace) -> bool:
-        """Check whether valuable data on a disk must be kept, because something cheaper may yet turn out to be
-        unneeded.
+        """Check whether valuable data on a disk must be kept, because something cheaper may yet prove to be unneeded.
 
         A full disk waits only for `_ANSWER_TIMEOUT_SECONDS`. This method starts and resets that timer.
         """

@@ -22,8 +22,10 @@ _MAX_COMMAND_LENGTH = 15
 
 def make_command_executor(framework_id: FrameworkID, task: TaskInfo) -> ExecutorInfo:
     """Return the ExecutorInfo for a task that has a command and no executor. The executor gets the task's id."""
+    # All resources of a task are allocated to the same role, and the executor's must be too.
     allocation = next((resource.allocation_info for resource in task.resources), None)
     description = _describe_command(task.command or CommandInfo())
+
     return ExecutorInfo(
         executor_id=ExecutorID(task.task_id.value),
         framework_id=framework_id,

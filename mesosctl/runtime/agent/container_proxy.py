@@ -16,8 +16,9 @@ FILE = Path("/etc/mesos-container-proxy.json")
 def read_container_proxy(own_names: Iterable[str]) -> dict[str, str]:
     """Return the proxy variables for a new container, each in lower and in upper case.
 
-    `own_names` are the variables that the container sets itself. If it sets one in either case, both spellings are left
-    out, because programs disagree about which takes precedence. Raises OSError, and ValueError if the file is damaged.
+    `own_names` are the variables that the container sets itself. If it sets a proxy variable in lower or upper case,
+    both spellings are left out, because programs disagree about which takes precedence. Raises OSError, and ValueError
+    if the file is damaged.
     """
     try:
         variables = msgspec.json.decode(FILE.read_bytes(), type=dict[str, str])

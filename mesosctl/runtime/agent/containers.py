@@ -3,6 +3,9 @@
 The `Agent` in `core.py` decides without doing any I/O, and acts through the interface `AgentEffects`. `Containers` is
 the real implementation of that interface. It passes each container to a containerizer, which runs it as plain processes
 (`mesos`) or in Docker (`docker`), and it tells the `Agent` when a container has started, failed or exited.
+
+The "fork server" is a helper process that starts executors quickly. An "adopted" executor was started by an earlier
+agent process, and has survived the restart. An `Ending` is the reason and the message for the last status of a task.
 """
 
 from __future__ import annotations
@@ -136,6 +139,7 @@ class Containers:
         self.withholding = Withholding(self.agent, self.master, volumes, address.ip, engine_watch)
 
         self._fetch_shares = Shares(FETCHES)
+        # A nested container inherits the "surroundings" of its executor: the directory, the user and the environment.
         surroundings = partial(surroundings_of, self.agent, address.ip)
         self.nested = NestedContainers(
             surroundings,
@@ -181,12 +185,15 @@ class Containers:
         self._secrets.remove_others({executor.container_id for executor in adopted})
         start_one_off(self._recover(adopted))
 
+        # Agents up to release 0.6.0 set `memory.low` on the cgroups of tasks, which proved harmful. Clear it.
         flags = self._flags
         start_one_off(
             asyncio.to_thread(unprotect_own_groups, flags.cgroups_hierarchy, flags.cgroups_root, flags.work_dir)
         )
 
         if self._docker:
+            # Before it deletes images, the agent asks the frameworks which ones they need. Connect both ends of that
+            # exchange.
             self.master.recipients[needed_images.EXECUTOR_ID.value] = self._docker.images.handle_answer
             self._docker.images.send = self.master.send
             self._collector.watch(self._docker.garbage)
@@ -238,6 +245,7 @@ class Containers:
         if launching := self._launching.get(executor.container_id):
             launching.cancel()
         self.nested.destroy_within(executor.container_id)
+        # A container that the fork server does not know may be an adopted one.
         if not self._fork_server.destroy(executor.container_id):
             self._adopted.destroy(executor.container_id)
         if containerizer := self._find_containerizer(executor):
@@ -290,7 +298,7 @@ class Containers:
         return metrics
 
     def find_exceeded_limit(self, executor: ExecutorRecord) -> Ending | None:
-        """Return the limit that a container exceeded, if it did."""
+        """Return the reason to end a container if it has exceeded a resource limit, or else None."""
         containerizer = self._find_containerizer(executor)
         return containerizer.find_exceeded_limit(executor.container_id) if containerizer else None
 
@@ -355,8 +363,10 @@ class Containers:
 
         has_volumes = any(map(is_volume, executor.resources()))
         if has_volumes:
+            # Releases before 0.3 left some data of volumes in sandboxes. Copy any such data into the volumes.
             await asyncio.to_thread(stranded_data.deliver, self._flags.work_dir, list(executor.resources()))
         if has_volumes and executor.user and not runs_in_docker(executor.info.container):
+            # Make the volumes writable for the container's users.
             ids = [ids_of(user) for user in users if user]
             await asyncio.to_thread(give_volumes, self._flags.work_dir, executor.resources(), ids)
         self._link_volumes(executor)
@@ -398,9 +408,10 @@ class Containers:
                 await self.fetcher.fetch(uris, to)
 
     def _link_volumes(self, executor: ExecutorRecord) -> None:
-        """Link an executor's persistent volumes into its sandbox, after closing them to other users if so configured.
+        """Link an executor's persistent volumes into its sandbox.
 
-        A Docker container gets no links, which would be broken inside it. It mounts the volumes instead.
+        With the flag `close_volumes`, first deny other users access to the volumes. A Docker container gets no links,
+        which would be broken inside it. It mounts the volumes instead.
         """
         if self._flags.close_volumes:
             for volume in filter(Path.is_dir, volume_paths(self._flags.work_dir, executor.resources())):
@@ -455,9 +466,9 @@ class Containers:
 def _create_sandbox(executor: ExecutorRecord) -> None:
     """Create an executor's sandbox with the right owner and permissions. Raises OSError and LookupError."""
     command = executor.info.command
-    # The sandbox of a Docker container is shielded from the host's users, because root in the container could leave a
-    # setuid program there. That is not possible if an unprivileged user downloads files into it, since that user must
-    # be able to follow the whole path.
+    # The sandbox of a Docker container is "shielded": the host's users cannot reach it, because root in the container
+    # could leave a setuid program there. A sandbox cannot be shielded if an unprivileged user downloads files into it,
+    # since that user must be able to follow the whole path.
     fetches_as_user = bool(command and command.uris) and executor.user not in (None, "root")
     create_sandbox(
         executor.directory, executor.user, shielded=runs_in_docker(executor.info.container) and not fetches_as_user
