@@ -57,8 +57,10 @@ class AdoptedProcesses:
     def _clean_up(self) -> None:
         """Kill what is left in the sessions of the processes that have just exited, and then report their exits."""
         just_exited, self._just_exited = self._just_exited, {}
-        # Skip a pid that another process has by now. Linux reuses it only once its session has no processes left.
-        kill_all(*(pid for pid, started in just_exited.values() if start_time(pid) in (None, started)))
+        # Each process was the leader of a session. If its pid belongs to another process by now, that session is empty,
+        # because Linux reuses the pid only then. Such a pid must be skipped, or the other process would be killed.
+        session_leaders = [pid for pid, started in just_exited.values() if start_time(pid) in (None, started)]
+        kill_all(*session_leaders)
         for container_id in just_exited:
             del self._pids[container_id]
             self._on_exit(container_id, UNKNOWN_STATUS)

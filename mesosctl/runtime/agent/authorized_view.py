@@ -31,29 +31,30 @@ def make_authorized_view(agent: Agent, permit: Permit) -> Agent:
     If the ACLs hide nothing, return the agent itself. Read the result at once, because it shares its records with the
     live agent, which may change them.
     """
-    if permit.acls is None or (
-        permit.acls.permissive and not any(action in permit.acls.rules for action in _VIEW_ACTIONS)
-    ):
+    if permit.acls is None:
+        return agent
+    if permit.acls.permissive and not any(action in permit.acls.rules for action in _VIEW_ACTIONS):
+        # No rule is about viewing, and permissive ACLs allow whatever no rule covers.
         return agent
 
-    shown = copy(agent)
-    shown.registry = copy(agent.registry)
+    view = copy(agent)
+    view.registry = copy(agent.registry)
     frameworks = (
         _copy_visible_executors(framework, permit)
         for framework in _filter_frameworks(agent.registry.frameworks.values(), permit)
     )
-    shown.registry.frameworks = {framework.id: framework for framework in frameworks}
+    view.registry.frameworks = {framework.id: framework for framework in frameworks}
 
     completed = (
         _copy_visible_executors(framework, permit)
         for framework in _filter_frameworks(agent.registry.completed_frameworks.values(), permit)
     )
-    shown.registry.completed_frameworks = {framework.id: framework for framework in completed}
-    return shown
+    view.registry.completed_frameworks = {framework.id: framework for framework in completed}
+    return view
 
 
 def may_view_container(agent: Agent, permit: Permit, executor: ExecutorRecord) -> bool:
-    owners = agent.registry.find_container(executor.container_id)
+    owners = agent.registry.find_container(executor.container_id)  # its framework and executor
     return owners is not None and permit.allows("view_containers", user_of(*owners))
 
 
@@ -70,11 +71,10 @@ def check_entry(agent: Agent, permit: Permit, container_id: ContainerID, user: s
     `deploy` may do that, only in the apps of its own Marathon groups, and only if it cannot act as root on the host
     from there.
     """
-    owners = agent.registry.find_container(root_of(container_id).value)
-    if container_id.parent is None or owners is None or not permit.may_deploy(app_of(owners[1])):
+    _, executor = agent.registry.find_container(root_of(container_id).value) or (None, None)
+    if container_id.parent is None or executor is None or not permit.may_deploy(app_of(executor)):
         raise permit.make_refusal("enter a container that is not a task of its groups")
 
-    _, executor = owners
     if runs_in_docker(executor.info.container):
         # Imported only when needed, because many agents do not use Docker.
         from mesosctl.runtime.agent.docker_entry import reaches_host_as_root
@@ -105,8 +105,10 @@ def check_container(
             raise Refusal(403, "403 Forbidden.")
     elif owners := agent.registry.find_container(root.value):
         permit.require(action, [user_of(*owners)])
+    elif standalone and not container_id.parent:
+        permit.require(standalone)
     else:
-        permit.require(standalone if standalone and not container_id.parent else action)
+        permit.require(action)
 
 
 def check_launch(
@@ -148,7 +150,8 @@ def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: Contai
     own_users = {executor.user, *map(executor.user_of, executor.tasks())}
     if not user or user in own_users or is_root(executor.user):
         return
-    if not (acls and "run_tasks" in acls.rules and acls.allows("run_tasks", framework.info.principal, user)):
+    is_allowed = acls and "run_tasks" in acls.rules and acls.allows("run_tasks", framework.info.principal, user)
+    if not is_allowed:
         raise Refusal(403, f"Not authorized to launch as user '{user}'")
 
 
@@ -162,16 +165,16 @@ def _copy_visible_executors(framework: FrameworkRecord, permit: Permit) -> Frame
     def is_visible(executor: ExecutorRecord) -> bool:
         return permit.allows("view_executors", user_of(framework, executor))
 
-    shown = copy(framework)
-    shown.executors = {
+    view = copy(framework)
+    view.executors = {
         key: _copy_visible_tasks(framework, record, permit)
         for key, record in framework.executors.items()
         if is_visible(record)
     }
-    shown.completed = deque(
+    view.completed = deque(
         _copy_visible_tasks(framework, record, permit) for record in framework.completed if is_visible(record)
     )
-    return shown
+    return view
 
 
 def _copy_visible_tasks(framework: FrameworkRecord, executor: ExecutorRecord, permit: Permit) -> ExecutorRecord:
@@ -183,9 +186,9 @@ def _copy_visible_tasks(framework: FrameworkRecord, executor: ExecutorRecord, pe
         users = (command.user for command in commands if command and command.user)
         return permit.allows("view_tasks", next(users, None) or framework.info.user)
 
-    shown = copy(executor)
-    shown.queued = {key: task for key, task in executor.queued.items() if is_visible(task)}
-    shown.launched = {key: task for key, task in executor.launched.items() if is_visible(task)}
-    shown.terminated = {key: task for key, task in executor.terminated.items() if is_visible(task)}
-    shown.completed = deque(task for task in executor.completed if is_visible(task))
-    return shown
+    view = copy(executor)
+    view.queued = {key: task for key, task in executor.queued.items() if is_visible(task)}
+    view.launched = {key: task for key, task in executor.launched.items() if is_visible(task)}
+    view.terminated = {key: task for key, task in executor.terminated.items() if is_visible(task)}
+    view.completed = deque(task for task in executor.completed if is_visible(task))
+    return view

@@ -94,7 +94,9 @@ class Collector:
         self._monotonic = monotonic
         self._collecting = asyncio.Lock()
         self._sizes: dict[tuple[Kind, str], Amount] = {}
-        """Cached sizes of the valuable items. These no longer change, and a disk may stay short of space for months."""
+        """Cached sizes of the valuable items. Their files no longer change, and the same items may be candidates in
+        every round for months.
+        """
         self._undecided_since: dict[int, float] = {}
         """For each device, when the collector began to wait for an answer about cheaper garbage."""
 
@@ -107,35 +109,38 @@ class Collector:
         While the pressure lasts, the round is repeated every `interval` seconds. Before each poll, also refill
         `reserve`, the disk space that the agent holds back for its own files.
         """
-        last_round, after_last_round = -math.inf, dict[int, DiskSpace]()
+        last_round_at = -math.inf
+        disks_after_last_round: dict[int, DiskSpace] = {}
         while True:
             await asyncio.to_thread(reserve.fill)
             await asyncio.sleep(min(interval, _POLL_SECONDS))
 
-            waited = self._monotonic() - last_round
+            waited = self._monotonic() - last_round_at
             disks = await self._measure_watched_disks()
             if any(
-                self._is_due(space, after_last_round.get(device), waited, interval) for device, space in disks.items()
+                self._is_due(space, disks_after_last_round.get(device), waited, interval)
+                for device, space in disks.items()
             ):
                 with skip_on_failure(log, "collect garbage"):
                     await self.collect()
-                last_round, after_last_round = self._monotonic(), await self._measure_watched_disks()
+                last_round_at, disks_after_last_round = self._monotonic(), await self._measure_watched_disks()
             elif all(space.pressure(self._headroom) < Pressure.SHORT for space in disks.values()):
                 # No disk is short of space. The next shortage begins a new wait for answers about cheaper garbage.
                 self._undecided_since.clear()
 
     async def collect(self) -> None:
         """Run one round on all disks, and relieve them as far as possible."""
-        await self._run_round(_Round(self._headroom, Kind.WAITING_DATA if self._headroom else Kind.RECENT_SANDBOX))
+        last_kind = Kind.WAITING_DATA if self._headroom else Kind.RECENT_SANDBOX
+        await self._run_round(_Round(self._headroom, last_kind))
 
     async def make_room(self, place: Path) -> bool:
         """Free a further tenth of the disk that holds `place`, after something did not fit on it.
 
         The trash is spared. Returns whether anything was deleted.
         """
-        for device, space in _measure_file_systems([place]).items():
+        for device, space in _measure_file_systems([place]).items():  # at most one
             headroom = space.free_part + _ROOM_FOR_A_RETRY
-            return await self._run_round(_Round(headroom, Kind.CONTAINER_WITH_DATA, device))
+            return await self._run_round(_Round(headroom, last_kind=Kind.CONTAINER_WITH_DATA, device=device))
         return False
 
     async def relieve_full_disk(self, place: Path) -> None:
@@ -145,7 +150,7 @@ class Collector:
         cannot ask the frameworks which images are unused.
         """
         for device in _measure_file_systems([place]):
-            await self._run_round(_Round(0.0, Kind.RECENT_SANDBOX, device))
+            await self._run_round(_Round(headroom=0.0, last_kind=Kind.RECENT_SANDBOX, device=device))
 
     async def delete_cheapest_valuable(self, place: Path) -> bool:
         """Delete one valuable item, the cheapest, from the full disk that holds `place`. Returns whether there was one.
@@ -153,7 +158,7 @@ class Collector:
         This is the last resort of an agent that cannot start otherwise.
         """
         for device in _measure_file_systems([place]):
-            round = _Round(0.0, Kind.WAITING_DATA, device)
+            round = _Round(headroom=0.0, last_kind=Kind.WAITING_DATA, device=device)
             for garbage in await self._list_garbage(round, _VALUABLE_KINDS, Pressure.FULL):
                 await self._remove(round, garbage)
                 if round.removed:
@@ -217,30 +222,30 @@ class Collector:
         self._sizes = await asyncio.to_thread(self._measure_sizes, candidates)
         candidates = self._spare_negligible_sandboxes(round, candidates)
 
-        # The space that could still be freed on each disk. Young trash counts only if the disk is full.
-        on_full_disk: dict[int, Amount] = {}
-        on_short_disk: dict[int, Amount] = {}
+        # The space that the remaining candidates take up, by device. A full disk may lose all of them, but a disk that
+        # is only short of space keeps the trash that is less than a day old.
+        freeable_if_full: dict[int, Amount] = {}
+        freeable_if_short: dict[int, Amount] = {}
 
-        def count(garbage: Garbage, sign: int) -> None:
-            self._add_to_totals(garbage, on_full_disk, sign)
+        def update_totals(garbage: Garbage, sign: int) -> None:
+            self._add_to_totals(garbage, freeable_if_full, sign)
             if not garbage.needs_full_disk:
-                self._add_to_totals(garbage, on_short_disk, sign)
+                self._add_to_totals(garbage, freeable_if_short, sign)
 
         def is_worth_freeing(device: int, space: DiskSpace) -> bool:
-            available = (on_full_disk if space.is_full else on_short_disk).get(device, Amount())
-            return _would_lower_pressure(available, space, round.headroom) and not self._awaits_answer(
-                round, device, space
-            )
+            totals = freeable_if_full if space.is_full else freeable_if_short
+            if not _would_lower_pressure(totals.get(device, Amount()), space, round.headroom):
+                return False
+            return not self._awaits_answer(round, device, space)
 
         for garbage in candidates:
-            count(garbage, 1)
+            update_totals(garbage, sign=1)
 
         for garbage in candidates:
-            disks = round.find_disks_under_pressure(
-                garbage.places, Pressure.FULL if garbage.needs_full_disk else Pressure.SHORT
-            )
+            least = Pressure.FULL if garbage.needs_full_disk else Pressure.SHORT
+            disks = round.find_disks_under_pressure(garbage.places, least)
             if any(is_worth_freeing(device, space) for device, space in disks.items()):
-                count(garbage, -1)
+                update_totals(garbage, sign=-1)
                 await self._remove(round, garbage)
                 if garbage.kind is Kind.CONTAINER_WITH_DATA:
                     # The image of the deleted container may be unused now, and is cheaper than the next item.
@@ -255,7 +260,7 @@ class Collector:
         sandboxes = [garbage for garbage in candidates if garbage.kind is Kind.RECENT_SANDBOX]
         totals: dict[int, Amount] = {}
         for garbage in sandboxes:
-            self._add_to_totals(garbage, totals, 1)
+            self._add_to_totals(garbage, totals, sign=1)
 
         disks = round.find_disks_under_pressure(
             {place for garbage in sandboxes for place in garbage.places}, Pressure.SHORT
@@ -292,11 +297,18 @@ class Collector:
                     if round.find_disks_under_pressure(await owner.list_places(), least):
                         listed += await owner.list_garbage(kind)
 
-        disks = {
-            places: round.find_disks_under_pressure(places, least) for places in {garbage.places for garbage in listed}
-        }
-        round.undecided.update(*(disks[garbage.places] for garbage in listed if garbage.remove is None))
-        return [garbage for garbage in listed if garbage.remove and disks[garbage.places]]
+        # Many items have the same places, which are therefore measured only once.
+        distinct_places = {garbage.places for garbage in listed}
+        disks_by_places = {places: round.find_disks_under_pressure(places, least) for places in distinct_places}
+
+        deletable: list[Garbage] = []
+        for garbage in listed:
+            disks = disks_by_places[garbage.places]
+            if garbage.remove is None:  # the owner cannot say yet whether it is needed
+                round.undecided.update(disks)
+            elif disks:
+                deletable.append(garbage)
+        return deletable
 
     async def _remove(self, round: _Round, garbage: Garbage) -> None:
         """Delete one item and log it. A failure is only logged."""

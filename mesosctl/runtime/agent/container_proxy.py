@@ -28,7 +28,10 @@ def read_container_proxy(own_names: Iterable[str]) -> dict[str, str]:
     except msgspec.DecodeError as error:
         raise ValueError(f"{FILE} is damaged ({error}); `mesosctl proxy set` writes it again") from None
 
-    taken = {name.lower() for name in own_names}
-    return {
-        spelling: value for name, value in variables.items() if name not in taken for spelling in (name, name.upper())
-    }
+    overridden = {name.lower() for name in own_names}
+    both_spellings: dict[str, str] = {}
+    for name, value in variables.items():  # the file has the names in lower case
+        if name not in overridden:
+            both_spellings[name] = value
+            both_spellings[name.upper()] = value
+    return both_spellings

@@ -135,6 +135,7 @@ class Containers:
 
         self.agent = make_agent(self)
         self.master = connect(self.agent)
+        # `Withholding` tells the master which resources cannot be used right now, and whether Docker is down.
         engine_watch = self._docker.watch if self._docker else None
         self.withholding = Withholding(self.agent, self.master, volumes, address.ip, engine_watch)
 
@@ -305,14 +306,14 @@ class Containers:
     async def usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
         """Return the resource usage of these executors' containers, by container id. `timestamp` is left at 0."""
         statistics = {executor.container_id: ResourceStatistics(timestamp=0.0) for executor in executors}
-        parts = (
+        readings = (
             containerizer.read_usage(
                 [executor for executor in executors if self._find_containerizer(executor) is containerizer]
             )
             for containerizer in self._containerizers.values()
         )
-        for part in await asyncio.gather(*parts):
-            statistics |= part
+        for usage_by_container in await asyncio.gather(*readings):
+            statistics |= usage_by_container
         return statistics
 
     def _find_containerizer(self, executor: ExecutorRecord) -> Containerizer | None:
@@ -356,8 +357,9 @@ class Containers:
                 f"None of the enabled containerizers ({self._flags.containerizers}) can run this task: {needed}"
             )
 
-        users = dict.fromkeys((executor.user, *map(executor.user_of, executor.tasks())))
+        users = dict.fromkeys((executor.user, *map(executor.user_of, executor.tasks())))  # a set that keeps its order
         if prefix := self._flags.group_users:
+            # Users whose names begin with this prefix belong to Marathon's groups, and are created on first use.
             await prepare_accounts(prefix, users, volume_paths(self._flags.work_dir, executor.resources()))
         _create_sandbox(executor)
 
@@ -403,8 +405,9 @@ class Containers:
         """Download URIs into a sandbox. Each app may run only a limited number of downloads at a time."""
         if uris:
             # The id of a nested container begins with that of its executor's container.
-            owners = self.agent.registry.find_container(to.container_id.partition(".")[0])
-            async with self._fetch_shares.take_slot(owner_of(owners[1]) if owners else ""):
+            executor_container_id = to.container_id.partition(".")[0]
+            _, executor = self.agent.registry.find_container(executor_container_id) or (None, None)
+            async with self._fetch_shares.take_slot(owner_of(executor) if executor else ""):
                 await self.fetcher.fetch(uris, to)
 
     def _link_volumes(self, executor: ExecutorRecord) -> None:
