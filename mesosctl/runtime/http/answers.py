@@ -22,7 +22,11 @@ GZIP_MINIMUM_BYTES = 1024
 _LONG_BYTES = 2**18
 """From this size on, `long_response` compresses a body in a thread, or writes it in blocks."""
 _GZIP_LEVEL = 1
-"""The fastest level. The state of thousands of tasks still shrinks to a fortieth, in a fifth of the time."""
+"""The fastest level of gzip.
+
+It still shrinks the JSON state of thousands of tasks to a fortieth of its size, and takes a fifth of the time of the
+usual level.
+"""
 
 TEXT = "text/plain; charset=utf-8"
 
@@ -33,13 +37,15 @@ class Encoded(NamedTuple):
     """A value that has already been encoded as JSON, and must not be encoded again."""
 
     json: Parts
+    """The JSON text, as a sequence of byte strings."""
 
 
 @contextmanager
 def pause_garbage_collection() -> Iterator[None]:
     """Pause Python's garbage collector inside the `with` block.
 
-    Building a large response creates millions of objects, none of which is garbage yet.
+    Building a large response creates millions of objects. That would trigger many collections, which waste time because
+    none of these objects is garbage yet.
     """
     enabled = gc.isenabled()
     gc.disable()

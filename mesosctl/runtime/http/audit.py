@@ -1,11 +1,12 @@
 """The audit log of the master, the agent and Marathon, which records every change and every refused request.
 
-Each entry is one line in the server's log: the word `audit`, followed by a JSON object with the user, the action, its
-object and the result. Bodies and query strings are never logged, because they may hold secrets.
+Each entry is one line in the server's log: the word `audit`, followed by a JSON object with the user name (`login`),
+the action, the action's object and the result. Bodies and query strings are never logged, because they may hold
+secrets. A "refusal" is a request that was denied for lack of credentials or rights.
 
 A server installs `AuditLog.middleware` before its authentication. By default, every request except GET, HEAD and
 OPTIONS counts as a change, with its method as the action and its path as the object. A handler can correct that by
-calling `describe`.
+calling `amend_audit_entry`.
 """
 
 from __future__ import annotations
@@ -22,7 +23,8 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 log = logging.getLogger("access")
-log.setLevel(logging.INFO)  # whatever --logging_level says
+# Audit lines are written whatever --logging_level says.
+log.setLevel(logging.INFO)
 
 AuditResult = Literal["done", "refused", "failed"]
 
@@ -122,6 +124,7 @@ class AuditLog:
 
     def _count_refusal(self, login: str | None, address: str | None) -> bool:
         """Count a refusal, and return whether the rate limits allow logging it."""
+        # The first refusal begins a new window.
         if not self._refusals:
             asyncio.get_running_loop().call_later(WINDOW_SECONDS, self._end_window)
 

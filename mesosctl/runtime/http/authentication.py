@@ -2,7 +2,10 @@
 
 As in Apache Mesos, each route belongs to a realm, such as `readonly` or `scheduler`, and the server's flags say which
 realms require authentication. A route that is neither public nor known to be read-only is in the realm `readwrite`, and
-the `rights` module reserves it for administrators. Handlers get the result from `permit_of` and `principal_of`.
+the `rights` module reserves it for administrators.
+
+A "login" is a user account. A `Permit` holds what one caller may do, according to the account's rights and the access
+control lists. Handlers get the caller's permit from `permit_of`, and the caller from `principal_of`.
 """
 
 from __future__ import annotations
@@ -32,7 +35,7 @@ log = logging.getLogger(__name__)
 
 
 class Access(Enum):
-    """The kind of access that a route gives. The value is the last part of the realm's name."""
+    """The realm of a route. The value is the last part of the realm's name, as in `mesos-master-readonly`."""
 
     READ = "readonly"
     WRITE = "readwrite"
@@ -85,7 +88,7 @@ def basic_header(credential: Credential) -> str:
 def access_of(path: str, program: str) -> Access | None:
     """Return the realm of a route, or None if the route is public.
 
-    `program` is "master" or "agent", and `path` does not include that program's prefix.
+    `program` is "master" or "agent". `path` is without the optional prefix of that program's routes, such as `/master`.
     """
     if path in PUBLIC[program]:
         return None
@@ -93,15 +96,16 @@ def access_of(path: str, program: str) -> Access | None:
 
 
 def _current_path_name(path: str) -> str:
-    """Return the current name of a path that may be an older one, such as `/state` for `/state.json`."""
+    """Return a path without the `.json` of its older name: `/state` for `/state.json`."""
     return path if path in VIEWS else path.removesuffix(".json")
 
 
 class Authentication:
     """The authentication of one master or agent.
 
-    `program` is "master" or "agent". Its routes exist both with and without `prefix`. Only the realms in `required`
-    need authentication. `tokens` checks the tokens of executors.
+    `program` is "master" or "agent". Its routes exist both with and without `prefix`, such as `/master`. Only the
+    realms in `required` need authentication. `logins` holds the user accounts, and `tokens` checks the tokens of
+    executors.
     """
 
     def __init__(
@@ -120,7 +124,7 @@ class Authentication:
         self._acls = acls
         self._tokens = tokens
         self.by_connection: Callable[[web.Request], Principal | None] = lambda request: None
-        """A function that recognizes an executor by its connection, if it shows no valid token."""
+        """A function that recognizes an executor by its connection. It is asked if the request has no valid token."""
         self.delegation_key: str | None = None
         """The key with which the master signs the requests that it forwards to this agent."""
 
@@ -141,7 +145,8 @@ class Authentication:
             path = route.resource.canonical.removeprefix(self._prefix)
             access = access_of(path, self._program)
             if access is not Access.WRITE:
-                # Calls of schedulers, executors and agents are the cluster's own work, and are not audited as changes.
+                # Only routes of the realm `readwrite` are audited as changes. The others are public, or only read, or
+                # serve the cluster's own schedulers, executors and agents.
                 describe(request, changes=False)
 
             caller = None

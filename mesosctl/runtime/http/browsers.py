@@ -34,12 +34,13 @@ log = logging.getLogger(__name__)
 SITE = "Sec-Fetch-Site"
 MODE = "Sec-Fetch-Mode"
 FORWARDED_HOST = "X-Forwarded-Host"
-"""The `Host` that a proxy received. A page of another site cannot send this header without permission."""
+"""The `Host` that a proxy received. A page of another site cannot send this header unless CORS allows it."""
 ANY = "*"
 _READS = frozenset({"GET", "HEAD", "OPTIONS"})
 _PROBES = frozenset({"/ping", "/health", "/master/health", "/slave(1)/health"})
-"""The paths of health checks, which are answered under any host name. Their responses reveal nothing, and some monitors
-send `Accept-Language`.
+"""These paths are answered under any host name.
+
+Their responses reveal nothing, and some monitoring tools send `Accept-Language` and so look like browsers.
 """
 _DEFAULT_PORTS = frozenset({"80", "443"})
 _REREAD_SECONDS = 5.0
@@ -66,6 +67,7 @@ def parse_web_origin(text: str) -> WebOrigin:
     before, scheme, after = text.partition("://")
     authority = (after if scheme else before).partition("/")[0].strip().lower()
     host, colon, port = authority.rpartition(":")
+    # There is no port if there is no colon, or if the last colon is inside an IPv6 address such as [::1].
     if not colon or authority.endswith("]"):
         host, port = authority, ""
     return WebOrigin(host.strip("[]").rstrip("."), "" if port in _DEFAULT_PORTS else port)
@@ -81,13 +83,14 @@ def is_browser(request: web.Request) -> bool:
 def _is_unsafe_read(request: web.Request) -> bool:
     """Check whether a request is dangerous even as a GET, because it has an effect or any page can read its response.
 
-    `/logging/toggle` changes the log level, and the response to a `jsonp` request is a script.
+    `/logging/toggle` changes the log level. The response to a `jsonp` request is a script, which a page of any site may
+    load.
     """
     return bool(request.query) and ("jsonp" in request.query or "/logging/toggle" in normalize_path(request.path))
 
 
 def _make_refusal(problem: str, entry: str) -> Refusal:
-    """Return a 403 error for `problem`, which tells the user how to allow `entry` if it is their own server or page."""
+    """Return a 403 error that states `problem`, and tells the user how to allow `host` if it is their own."""
     remedy = f"If that is yours, add '{entry}' to browser_hosts in the inventory and run `mesosctl bootstrap`"
     return Refusal(403, f"{problem} {remedy} (without mesosctl: to the file that --browser_hosts names).")
 
@@ -142,6 +145,7 @@ class BrowserCheck:
         self._hosts = BrowserHosts(hosts_file)
         self._origins = origins
         self._lookups: dict[str, asyncio.Task[str]] = {}
+        """The recent reverse DNS lookups of this server's own addresses, by address."""
 
     def middleware(self) -> Middleware:
         @web.middleware
@@ -210,6 +214,8 @@ class BrowserCheck:
             # The browser vouches for the origin, even if a proxy has changed the Host header.
             return True
 
+        # The page must be on a known host, or on the host that the request is addressed to, directly or through a
+        # proxy.
         forwarded = ",".join(headers.getall(FORWARDED_HOST, [])).split(",")
         return parse_web_origin(source) in {
             *known_hosts,

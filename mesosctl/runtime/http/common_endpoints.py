@@ -39,10 +39,12 @@ _LONGEST_SECONDS = 2**63 / 1e9
 def view_route(path: str, view: Callable[[web.Request], object]) -> web.RouteDef:
     """Return a route that calls `view` with the request, and responds with the result as JSON.
 
-    `view` may return an awaitable, and may raise Refusal.
+    `view` may return an awaitable. It may also raise Refusal, which the server turns into an HTTP error response.
     """
 
     async def handler(request: web.Request) -> web.StreamResponse:
+        # Building a large result creates many objects and no garbage. The pause ends before any `await`, so that it
+        # does not apply to other requests.
         with pause_garbage_collection():
             content = view(request)
             body_and_type = None if isawaitable(content) else as_json(request, content)
@@ -55,7 +57,10 @@ def view_route(path: str, view: Callable[[web.Request], object]) -> web.RouteDef
 
 
 def with_older_names(routes: Iterable[web.RouteDef], *paths: str) -> list[web.RouteDef]:
-    """Return `routes` plus an alias for each of `paths` under its name before Mesos 1.8, such as `/state.json`."""
+    """Return `routes`, plus an alias with the suffix `.json` for each of `paths`.
+
+    Before Mesos 1.8, these endpoints also had such names: `/state.json` for `/state`.
+    """
     current_routes = [*routes]
     aliases = (
         web.RouteDef(route.method, f"{route.path}.json", route.handler, route.kwargs)
@@ -80,6 +85,7 @@ def common_routes(context: CommonContext) -> list[web.RouteDef]:
         )
 
     async def toggle(request: web.Request) -> web.StreamResponse:
+        # Only a request with a query sets the level. It is audited as a change, and needs permission.
         describe(request, changes=bool(request.query))
         if request.query:
             permit_of(request).require("set_log_level")

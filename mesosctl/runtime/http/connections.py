@@ -31,11 +31,15 @@ log = logging.getLogger(__name__)
 
 SWEEP_SECONDS = 1.0
 GRACE_SECONDS = 5.0
-"""How long a connection may stay anonymous even if there are too many. All agents connect to a new leader at once."""
+"""How long a connection may stay anonymous even if there are too many.
+
+Without this grace period, the agents would be disconnected when they all connect to a new leading master at once.
+"""
 _EVICTED_AT_ONCE = 64
 _REPORT_SECONDS = 60.0
 """The minimum interval between two warnings about closed connections."""
 _TRUST: web.RequestKey[Callable[[], None]] = web.RequestKey("trust")
+"""The key under which a request stores the function that lifts the limits from its connection."""
 
 
 @dataclass(frozen=True)
@@ -71,7 +75,9 @@ class _AnonymousConnection:
 
     @property
     def awaits_answer(self) -> bool:
-        """Whether the client has sent its whole request, or begun a stream."""
+        """Whether the client is waiting for the server: it has sent its whole request, or has begun a RecordIO
+        stream.
+        """
         request = self.request
         return request is not None and (request.content.is_eof() or request.content_type == MediaType.RECORDIO)
 
@@ -90,8 +96,8 @@ class Connections:
     ) -> None:
         """Start without connections.
 
-        `needs_login` says whether the server requires authentication. `checks_executors` says that executors prove who
-        they are, so that `owner_only` can admit them whichever user they run as.
+        `needs_login` says whether the server requires authentication. `checks_executors` says whether the server
+        authenticates executors. If it does, `owner_only` admits executors whichever user they run as.
         """
         self.limits = limits or ConnectionLimits()
         self._needs_login = needs_login
@@ -104,14 +110,14 @@ class Connections:
         self._warned_at = -_REPORT_SECONDS
 
     def install(self, app: web.Application) -> None:
-        """Add the middlewares and the hook that track an application's requests. Call this before it is set up."""
+        """Add the middlewares and the hook that track an application's requests. Call this before starting the app."""
 
         @web.middleware
         async def track_request(request: web.Request, handler: Handler) -> web.StreamResponse:
             if connection := self._anonymous.get(_get_descriptor(request.transport)):
                 connection.request = request
-                # Do not close over the request. That reference cycle would keep the 256 kB buffer of a closed TLS
-                # connection until the next garbage collection, which is rare on a master.
+                # The lambda must not refer to the request, which stores it. That reference cycle would keep the 256 kB
+                # buffer of a closed TLS connection until the next garbage collection, which is rare on a master.
                 transport = request.transport
                 request[_TRUST] = lambda: self.trust(transport)
             return await handler(request)
@@ -188,9 +194,7 @@ class Connections:
         return len(self._anonymous) < self.limits.total
 
     def _sweep(self) -> None:
-        """Close the connections that exceed their address's limit or have passed their deadline. This runs every
-        second.
-        """
+        """Close the connections that exceed their address's limit or have passed their deadline. Runs every second."""
         # The next sweep is scheduled first, so that a failure does not end the series.
         loop = asyncio.get_running_loop()
         self._sweep_timer = loop.call_later(SWEEP_SECONDS, self._sweep) if self._anonymous else None

@@ -1,4 +1,4 @@
-"""Reads the files with passwords and keys that the flags of the master, the agent and Marathon name.
+"""Reads the files with passwords and keys whose paths are given in flags of the master, the agent and Marathon.
 
 Credentials are in the formats of Apache Mesos: JSON, or lines of `principal secret`. Error messages never contain any
 of a file's content.

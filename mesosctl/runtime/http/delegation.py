@@ -18,13 +18,14 @@ from mesosctl.shared.logins import LoginEntry
 
 SCHEME = "Delegated"
 VALID_SECONDS = 300.0
-"""How long a token is valid. This is also how far the agent's clock may be ahead of the master's."""
+"""How long a token is valid. If the agent's clock is further ahead of the master's than this, no token works."""
 
 
 class Delegation(msgspec.Struct, frozen=True):
     """The content of a token: the user, without password hashes, and the token's expiry in seconds since the epoch."""
 
     login: LoginEntry
+    """The user's account."""
     address: str | None
     """Where the caller's request came from."""
     expires: float

@@ -1,7 +1,8 @@
 """The HTTP endpoints `/files/browse`, `/files/read`, `/files/download` and `/files/debug` of masters and agents.
 
 Operators and the web UI use them to read logs and the files in sandboxes. This module parses the queries and formats
-the responses. `files.Files` resolves the paths and checks the permissions.
+the responses. `files.Files` resolves the paths, and checks them against the caller's permissions (`permit_of`). A
+`Refusal` becomes an HTTP error response.
 """
 
 from __future__ import annotations
@@ -80,6 +81,7 @@ class _Download(web.FileResponse):
     """A response that sends a file which is already open, and then closes it."""
 
     def __init__(self, file: int, opened: ExitStack, headers: dict[str, str]) -> None:
+        """Prepare to send the file with the descriptor `file`. Leaving `opened` closes that descriptor."""
         super().__init__(Path(f"/proc/self/fd/{file}"), headers=headers)
         self._opened = opened
 

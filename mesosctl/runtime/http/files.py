@@ -3,6 +3,10 @@
 The server "attaches" a file or directory of the host under a virtual path, and clients ask for virtual paths. A request
 is matched with the longest attached prefix of its path. The rest of the path must stay inside the attached directory
 after all symbolic links are resolved. Behaviour and messages are those of Apache Mesos (src/files/files.cpp).
+
+A `Permit` holds the caller's permissions; the default, `ANYTHING`, allows everything. A `Refusal` becomes an HTTP error
+response. Files and directories are opened with the `…_in_sandbox` helpers, which follow no symbolic links, because a
+task could replace a path with a link after it was checked.
 """
 
 from __future__ import annotations
@@ -65,8 +69,9 @@ class Files:
         return dict(sorted(self._attached().items()))
 
     def browse(self, path: str, permit: Permit = ANYTHING) -> list[FileInfo]:
-        """Return the entries of a directory, sorted by name, or an empty list for a file. Raises Refusal (400, 403,
-        404).
+        """Return the entries of a directory, sorted by name, or an empty list for a file.
+
+        Raises Refusal (400, 403, 404).
         """
         resolved = self._resolve(path, permit)
         if not os.path.isdir(resolved.path):
@@ -138,8 +143,8 @@ class Files:
             if not _is_below(real_path, root):
                 raise _make_inaccessible_error(path)
 
-            # A user with limited rights may list sandboxes and read their stdout and stderr. Other files are only for
-            # users who may deploy the app.
+            # A "limited" caller is a user who is not an administrator. Such a user may list sandboxes and read their
+            # stdout and stderr, but may read other files only with the right to deploy the app.
             if permit.is_limited:
                 if action != "access_sandboxes":
                     raise permit.make_refusal("read the log of a master or an agent")

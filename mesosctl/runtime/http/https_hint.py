@@ -1,11 +1,12 @@
 """Tells a person who sends plain HTTP to a server's TLS port to use HTTPS instead.
 
-The response is an error, and the request never reaches the server's routes. A redirect or a password prompt would let a
-script succeed, so that it would keep sending its password unencrypted.
+The response is an error, and the request never reaches the server's routes. With a redirect or a password prompt, a
+script would succeed, and so would keep sending its password unencrypted.
 
 The cluster's own programs get no response, because a closed connection is what makes them switch to TLS (see
-`tls_choice`). An executor that was started before its cluster was secured would take any error status for a refusal,
-and kill its task. Executors outlive upgrades, so this must stay true for the executors of every release.
+`tls_choice`). An executor that was started before its cluster switched to TLS would take any error status for a
+rejection by its agent, and kill its task. Executors outlive upgrades, so the executors of every earlier release must
+also get no response.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ _METHOD = re.compile(rb"[A-Z]{1,16}(?: |\Z)")
 _REQUEST_LINE = re.compile(r"([A-Z]+) (\S+) HTTP/1\.[01]")
 _HOST = re.compile(r"([A-Za-z0-9._-]{1,253}|\[[0-9A-Fa-f:.]{2,45}\])(:[0-9]{1,5})?")
 _CLUSTER_PROGRAM = re.compile(r"aiohttp/|^libprocess/|^mesos-")
-"""Matches the `User-Agent` of the bundled runtime and of libmesos."""
+"""Matches the `User-Agent` of this project's own servers, which use aiohttp, and of libmesos."""
 _FRAMEWORK_APIS = ("/api/v1/executor", "/api/v1/scheduler")
 
 
@@ -37,7 +38,7 @@ class _Request(NamedTuple):
 async def send_https_hint(connection: socket.socket) -> None:
     """Read a plain request from a non-blocking socket, and answer it if a person may have sent it. Raises OSError.
 
-    The caller closes the socket. It also limits the time, as for any connection that has not logged in.
+    The caller must close the socket, and must limit how long this takes, as for any unauthenticated connection.
     """
     request = _parse_head(await _read_head(connection))
     if request is None or _is_from_cluster_program(request):

@@ -1,7 +1,7 @@
 """Finds out which local user is at the other end of a TCP connection within this host.
 
 It looks the connection up in the kernel's socket tables, /proc/net/tcp and /proc/net/tcp6. Servers use this to
-recognize local clients without a password, as for `--owner_only`.
+recognize local clients without a password, for example when the flag `--owner_only` admits only one user.
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
 """Checks the user name and password of HTTP basic authentication (RFC 7617) for the master, the agent and Marathon.
 
-A "login" is a user account: a name, a kind that determines its rights, and password hashes. Logins come from the file
-of `--logins`, which is read again when it changes, and from the older flags with clear-text passwords. When a login is
-revoked, its open connections are closed.
+A "login" is a user account: a name, a kind that determines its rights, and password hashes. A hash is "slow" if it has
+many rounds, so that checking it takes noticeable time. Logins come from the file of `--logins`, which is read again
+when it changes, and from the older flags with clear-text passwords. When a login is revoked, its open connections are
+closed.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ WATCH_SECONDS = 1.0
 _MAX_CACHED_RESULTS = 4096
 """How many results of slow password hashes are cached."""
 _CLEAR_TEXT = ""
-"""Takes the place of the matching hash for a password that the server knows in clear text."""
+"""Stands for "the hash that the password matched" if the password matched a clear-text one, which has no hash."""
 _LOGIN = web.RequestKey("login", LoginEntry)
 
 
@@ -42,7 +43,7 @@ def login_of(request: web.Request) -> LoginEntry | None:
 
 
 def set_login(request: web.Request, login: LoginEntry) -> None:
-    """Record who has proven to be the sender of a request."""
+    """Record the authenticated sender of a request: for the audit log, the connection limits and `login_of`."""
     identify(request, login.name)
     trust(request)
     request[_LOGIN] = login
@@ -51,9 +52,9 @@ def set_login(request: web.Request, login: LoginEntry) -> None:
 class Logins:
     """The user accounts of one server. Creating it raises ValueError if the file at `path` is missing or damaged.
 
-    The file is read again when it changes. `passwords` are the clear-text ones of `--credentials` or
-    `--http_credentials`. Their principals are administrators, unless the file gives them another kind. If such a
-    principal is later removed from the file, it is revoked, and does not become an administrator again.
+    The file is read again when it changes. `passwords` has the clear-text passwords of `--credentials` or
+    `--http_credentials`, by user name. These users are administrators, unless the file also lists them, with another
+    kind. A user who is later removed from the file is revoked, and does not become an administrator again.
     """
 
     def __init__(self, path: str | None, passwords: Secrets | None = None) -> None:
@@ -61,6 +62,7 @@ class Logins:
         self._path = path
         self.passwords = passwords or {}
         self._administrators = {name: LoginEntry(name, "admin") for name in self.passwords}
+        """The users in `passwords` that the file has never listed."""
 
         self._listed: dict[str, LoginEntry] = {}
         """The logins in the file, by name."""
@@ -69,8 +71,7 @@ class Logins:
 
         self._key = os.urandom(32)
         self._results: dict[bytes, bool] = {}
-        """Caches whether a password matches a slow hash. The key is an HMAC of both, so no password is kept in memory.
-        """
+        """Whether a password matches a slow hash, by an HMAC of both, so that no password is kept in memory."""
         self._hasher = ThreadPoolExecutor(1, "passwords")
         self._hashing_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         """A lock for each client address, so that an address has at most one hash computed at a time."""
@@ -113,7 +114,7 @@ class Logins:
     def end_when_revoked(self, connection: asyncio.BaseTransport, login: LoginEntry, proof: str = _CLEAR_TEXT) -> None:
         """Arrange to close a connection if its login is revoked or changed.
 
-        `proof` is the hash that the connection's password matched.
+        `matched_hash` is the hash that the connection's password matched.
         """
         if self._path:
             self._connections[connection] = login, proof
@@ -142,7 +143,7 @@ class Logins:
                 return hashed
 
         for hashed, cache_key in cache_keys.items():
-            # Addresses take turns, so one that guesses passwords delays the others by one hash at most.
+            # Client addresses take turns, so a client that guesses passwords delays the others by one hash at most.
             async with self._hashing_locks.setdefault(address, asyncio.Lock()):
                 if cache_key not in self._results:
                     loop = asyncio.get_running_loop()
@@ -161,7 +162,7 @@ class Logins:
         self._results[key] = matches
 
     def _is_current(self, login: LoginEntry, proof: str) -> bool:
-        """Check whether a login still exists with the same rights, and still accepts the hash `proof`."""
+        """Check whether a login still exists with the same rights, and still has the password hash `matched_hash`."""
         current = self._listed.get(login.name) or self._administrators.get(login.name)
         if current is login:
             return True
@@ -176,7 +177,7 @@ class Logins:
             loop.call_later(WATCH_SECONDS, self._close_revoked_connections) if self._connections else None
         )
 
-        # This reads the file again if it has changed.
+        # `get` is called only for its side effect: it reads the file again if it has changed, and logs a failure.
         self.get("")
         for connection, (login, proof) in [*self._connections.items()]:
             if not connection.is_closing() and not self._is_current(login, proof):

@@ -1,7 +1,7 @@
 """Helpers for large HTTP bodies that are kept as a sequence of byte strings, called `Parts`.
 
 Joining the parts into one string would block the event loop while they are copied. These functions measure, compress
-and send them without that.
+and send a body without joining all of it.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ Parts = Sequence[bytes]
 
 _BLOCK_BYTES = 2**17
 _GZIP = 16 + zlib.MAX_WBITS
+"""The value of zlib's `wbits` that selects the gzip format."""
 
 
 def length(parts: Parts) -> int:

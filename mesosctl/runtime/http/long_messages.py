@@ -33,8 +33,8 @@ async def prepare_codec(message: type[WireMessage], media: MediaType) -> None:
 def make_lazy_list(view: Callable[[T], M], items: Iterable[T]) -> tuple[M, ...]:
     """Return a list of `view(item)` for each item, whose entries are computed only when the message is encoded.
 
-    The result is really a `Later`. It is typed as a tuple so that it fits into a message, which must then be encoded
-    with `message_parts`.
+    The result is really a `Later`, the lazy list of the module `pieces`. It is typed as a tuple so that it fits into a
+    message, which must then be encoded with `message_parts`.
     """
     later = Later(view, items)
     return cast("tuple[M, ...]", later) if len(later) else ()
@@ -82,6 +82,6 @@ def _contains_lazy_list(value: object) -> bool:
 
 
 def _encode_entries(number: int, entries: list[Any]) -> bytes:
-    """Encode `entries` as elements of the repeated field `number` of a protobuf message."""
+    """Encode `entries` as elements of a repeated protobuf field: each entry follows its tag and its length."""
     encoded = (encode(entry, MediaType.PROTOBUF) for entry in entries)
     return b"".join(part for encoded_entry in encoded for part in (head(number, len(encoded_entry)), encoded_entry))
