@@ -84,7 +84,13 @@ class AuditLog:
 
         @web.middleware
         async def audit(request: web.Request, handler: Handler) -> web.StreamResponse:
-            attempt = _Attempt(self, request.remote, request.method, request.path, request.method not in _READS)
+            attempt = _Attempt(
+                audit=self,
+                address=request.remote,
+                action=request.method,
+                target=request.path,
+                changes=request.method not in _READS,
+            )
             request[_ATTEMPT] = attempt
 
             status = 500
@@ -100,7 +106,7 @@ class AuditLog:
                     attempt.finish("refused")
                 elif status < 300:
                     attempt.finish("done")
-                elif status >= 400 and request.match_info.http_exception is None:
+                elif status >= 400 and request.match_info.http_exception is None:  # A route has matched.
                     attempt.finish("failed")
 
         return audit
@@ -119,7 +125,8 @@ class AuditLog:
 
         `proven` says whether the caller has shown the password of `login`. This must be called in the event loop.
         """
-        if result != "refused" or self._count_refusal(login if proven else None, address):
+        proven_login = login if proven else None
+        if result != "refused" or self._count_refusal(proven_login, address):
             self._write(login, address, action, target, result)
 
     def _count_refusal(self, login: str | None, address: str | None) -> bool:
@@ -129,18 +136,21 @@ class AuditLog:
             asyncio.get_running_loop().call_later(WINDOW_SECONDS, self._end_window)
 
         caller = f"address {address}" if login is None else f"login {login}"
-        too_many_strangers = login is None and self._refusals[None] >= REFUSALS_OF_STRANGERS
-        if too_many_strangers or self._refusals[caller] >= REFUSALS_PER_CALLER:
+        too_many_anonymous = login is None and self._refusals[None] >= REFUSALS_OF_STRANGERS
+        if too_many_anonymous or self._refusals[caller] >= REFUSALS_PER_CALLER:
             self._left_out += 1
             return False
 
-        self._refusals.update([caller, None] if login is None else [caller])
+        self._refusals[caller] += 1
+        if login is None:
+            self._refusals[None] += 1
         return True
 
     def _end_window(self) -> None:
         """Log how many refusals were omitted, and reset the counters."""
         if self._left_out:
-            self._write(None, None, "OMITTED", f"{self._left_out} more refusals in the last minute", "refused")
+            summary = f"{self._left_out} more refusals in the last minute"
+            self._write(login=None, address=None, action="OMITTED", target=summary, result="refused")
         self._refusals.clear()
         self._left_out = 0
 

@@ -92,7 +92,10 @@ def access_of(path: str, program: str) -> Access | None:
     """
     if path in PUBLIC[program]:
         return None
-    return _ACCESS_BY_PATH.get(path) or (Access.READ if _current_path_name(path) in VIEWS else Access.WRITE)
+    if path in _ACCESS_BY_PATH:
+        return _ACCESS_BY_PATH[path]
+    # `VIEWS` lists the routes that only read, whatever the HTTP method.
+    return Access.READ if _current_path_name(path) in VIEWS else Access.WRITE
 
 
 def _current_path_name(path: str) -> str:
@@ -156,12 +159,17 @@ class Authentication:
                     return self._make_challenge(request, path, access)
                 request[_PRINCIPAL] = caller
             if access and self.required:
+                # The request has passed, so the limits on unauthenticated connections no longer apply to it.
                 trust(request)
 
             login = caller.login if caller else None
-            permit = request[_PERMIT] = Permit(self._acls, caller.name if caller else None, login)
+            permit = Permit(self._acls, caller.name if caller else None, login)
+            request[_PERMIT] = permit
+
+            # The table of rights lists a route that only reads by its path, and any other as "METHOD path".
             only_reads = route.method in (hdrs.METH_ANY, hdrs.METH_GET, hdrs.METH_HEAD)
-            if login and not may_use(login, _current_path_name(path) if only_reads else f"{route.method} {path}"):
+            route_name = _current_path_name(path) if only_reads else f"{route.method} {path}"
+            if login and not may_use(login, route_name):
                 raise permit.make_refusal(f"use {request.method} {path}")
             self._check_path(path, permit)
             return await handler(request)
@@ -179,8 +187,11 @@ class Authentication:
         if path not in _EXECUTOR_PATHS:
             return None
         scheme, _, token = header.strip().partition(" ")
-        tokens = self._tokens if self._tokens and scheme.lower() == self._tokens.scheme.lower() else None
-        executor = (tokens.principal(token.strip()) if tokens else None) or self.by_connection(request)
+        executor = None
+        if self._tokens and scheme.lower() == self._tokens.scheme.lower():
+            executor = self._tokens.principal(token.strip())
+        if not executor:
+            executor = self.by_connection(request)
         if executor:
             identify(request, executor.name)
         return executor

@@ -64,8 +64,8 @@ class WebOrigin(NamedTuple):
 
 def parse_web_origin(text: str) -> WebOrigin:
     """Parse a `Host` header, an `Origin` header or the URL of a page into its host and port."""
-    before, scheme, after = text.partition("://")
-    authority = (after if scheme else before).partition("/")[0].strip().lower()
+    before, separator, after = text.partition("://")
+    authority = (after if separator else before).partition("/")[0].strip().lower()
     host, colon, port = authority.rpartition(":")
     # There is no port if there is no colon, or if the last colon is inside an IPv6 address such as [::1].
     if not colon or authority.endswith("]"):
@@ -89,9 +89,9 @@ def _is_unsafe_read(request: web.Request) -> bool:
     return bool(request.query) and ("jsonp" in request.query or "/logging/toggle" in normalize_path(request.path))
 
 
-def _make_refusal(problem: str, entry: str) -> Refusal:
+def _make_refusal(problem: str, host: str) -> Refusal:
     """Return a 403 error that states `problem`, and tells the user how to allow `host` if it is their own."""
-    remedy = f"If that is yours, add '{entry}' to browser_hosts in the inventory and run `mesosctl bootstrap`"
+    remedy = f"If that is yours, add '{host}' to browser_hosts in the inventory and run `mesosctl bootstrap`"
     return Refusal(403, f"{problem} {remedy} (without mesosctl: to the file that --browser_hosts names).")
 
 
@@ -205,11 +205,16 @@ class BrowserCheck:
             return True
 
         # Browsers send no Origin with a GET, and old ones send none with a form, so fall back to the Referer.
-        source, site = headers.get(hdrs.ORIGIN, headers.get(hdrs.REFERER)), headers.get(SITE)
+        source = headers.get(hdrs.ORIGIN, headers.get(hdrs.REFERER))
+        site = headers.get(SITE)
         if source == _NULL:
             return False
         if source is None:
-            return site in ("same-origin", "none") or (site is None and not unsafe_read)
+            # "none" means that the user, not a page, started the request, for example by typing its URL.
+            if site in ("same-origin", "none"):
+                return True
+            # Without any of these headers nothing points to another site, but an unsafe GET could come from any page.
+            return site is None and not unsafe_read
         if site == "same-origin":
             # The browser vouches for the origin, even if a proxy has changed the Host header.
             return True

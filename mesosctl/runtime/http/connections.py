@@ -127,7 +127,8 @@ class Connections:
                 self.trust(request.transport)
             elif connection := self._anonymous.get(_get_descriptor(request.transport)):
                 # The request did not authenticate, so the connection gets a new deadline for its next one.
-                connection.request, connection.deadline = None, time.monotonic() + self.limits.seconds
+                connection.request = None
+                connection.deadline = time.monotonic() + self.limits.seconds
 
         @web.middleware
         async def refuse_other_users(request: web.Request, handler: Handler) -> web.StreamResponse:
@@ -144,16 +145,21 @@ class Connections:
 
     def add(self, connection: socket.socket, peer: Endpoint) -> None:
         """Start tracking a connection that was just accepted. `peer` is the client's address and port."""
-        now, descriptor, own_endpoint = time.monotonic(), connection.fileno(), connection.getsockname()[:2]
+        now = time.monotonic()
+        descriptor = connection.fileno()
+        own_endpoint = connection.getsockname()[:2]
+        peer_address, own_address = peer[0], own_endpoint[0]
+
         # A closed connection may have had the same descriptor.
         self._anonymous.pop(descriptor, None)
         # A connection to any loopback address comes from 127.0.0.1.
-        is_local = peer[0] in (own_endpoint[0], "127.0.0.1")
+        is_local = peer_address in (own_address, "127.0.0.1")
         self._anonymous[descriptor] = _AnonymousConnection(
-            connection, peer[0], is_local, now, now + self.limits.seconds
+            connection, peer_address, is_local, opened=now, deadline=now + self.limits.seconds
         )
 
         if self.limits.owner_only:
+            # The connection counts as another user's, unless the kernel shows that it is root's or this user's.
             self._other_users_descriptors.add(descriptor)
             if (other_end := find_local_peer(peer, own_endpoint)) and other_end.uid in (0, os.geteuid()):
                 self._other_users_descriptors.remove(descriptor)
@@ -188,9 +194,11 @@ class Connections:
 
         largest_group = max(by_address.values(), key=len)
         if len(largest_group) > self.limits.per_address:
-            self._evict(largest_group[: -self.limits.per_address][:_EVICTED_AT_ONCE])
+            oldest_beyond_limit = largest_group[: -self.limits.per_address]
+            self._evict(oldest_beyond_limit[:_EVICTED_AT_ONCE])
         else:
-            self._evict(_select_past_grace([*self._anonymous.values()][:_EVICTED_AT_ONCE]))
+            oldest = [*self._anonymous.values()][:_EVICTED_AT_ONCE]
+            self._evict(_select_past_grace(oldest))
         return len(self._anonymous) < self.limits.total
 
     def _sweep(self) -> None:
@@ -203,7 +211,8 @@ class Connections:
         for connections in self._prune_and_group().values():
             # Local connections are exempt, because all executors of an agent share its address.
             if not connections[0].is_local:
-                self._evict(_select_past_grace(connections[: -self.limits.per_address]))
+                oldest_beyond_limit = connections[: -self.limits.per_address]
+                self._evict(_select_past_grace(oldest_beyond_limit))
         for connection in [*self._anonymous.values()]:
             if now >= connection.deadline and not connection.awaits_answer:
                 self._close(connection)

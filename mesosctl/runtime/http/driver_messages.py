@@ -17,9 +17,9 @@ M = TypeVar("M", bound=WireMessage)
 _LONG_BYTES = 2**17
 
 
-async def read_as(message: type[M], body: bytes) -> M:
+async def read_as(message_type: type[M], body: bytes) -> M:
     """Decode `body` as a protobuf message of the given type. Raises DecodeError."""
-    await prepare_codec(message, MediaType.PROTOBUF)
+    await prepare_codec(message_type, MediaType.PROTOBUF)
     if len(body) < _LONG_BYTES:
-        return decode(message, body, MediaType.PROTOBUF)
-    return await asyncio.to_thread(decode, message, body, MediaType.PROTOBUF)
+        return decode(message_type, body, MediaType.PROTOBUF)
+    return await asyncio.to_thread(decode, message_type, body, MediaType.PROTOBUF)

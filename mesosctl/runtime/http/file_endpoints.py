@@ -38,10 +38,8 @@ def file_routes(files: Files) -> list[web.RouteDef]:
 
 async def _browse(files: Files, request: web.Request) -> web.StreamResponse:
     """Respond with the entries of the directory at `?path=`."""
-    return json_response(
-        request,
-        [_format_file_info(file_info) for file_info in files.browse(_read_path_parameter(request), permit_of(request))],
-    )
+    entries = files.browse(_read_path_parameter(request), permit_of(request))
+    return json_response(request, [_format_file_info(file_info) for file_info in entries])
 
 
 async def _read(files: Files, request: web.Request) -> web.StreamResponse:
@@ -50,13 +48,11 @@ async def _read(files: Files, request: web.Request) -> web.StreamResponse:
     An `offset` of -1 asks only for the file's size, which is returned as `offset`. A `length` of -1 asks for as much as
     possible.
     """
-    path, offset, length = (
-        _read_path_parameter(request),
-        _read_number_parameter(request, "offset"),
-        _read_number_parameter(request, "length"),
-    )
+    path = _read_path_parameter(request)
+    offset = _read_number_parameter(request, "offset")
+    length = _read_number_parameter(request, "length")
     if offset == -1:
-        size, _ = files.read(path, 0, 0, permit_of(request))
+        size, _ = files.read(path, offset=0, length=0, permit=permit_of(request))
         return json_response(request, {"data": "", "offset": size})
 
     size, data = files.read(path, offset, None if length == -1 else length, permit_of(request))

@@ -132,8 +132,8 @@ class Files:
             if root is None:
                 continue
 
-            action, value = self._needed(str(virtual))
-            permit.require(action, [value])
+            action, acl_object = self._needed(str(virtual))
+            permit.require(action, [acl_object])
 
             suffix = requested.relative_to(virtual)
             if suffix.parts and not os.path.isdir(root):
@@ -168,9 +168,12 @@ def _list_entries(directory: Path, path: str, root: str) -> Iterator[FileInfo]:
         display_name = os.fsencode(name).decode(errors="replace")  # names need not be valid text
         with suppress(OSError):
             status = os.lstat(directory / name)
-            if stat.S_ISLNK(status.st_mode) and _is_below(target := os.path.realpath(directory / name), root):
-                with directory_in_sandbox(root, os.path.dirname(relative := os.path.relpath(target, root))) as parent:
-                    status = os.lstat(parent / os.path.basename(relative))
+            if stat.S_ISLNK(status.st_mode):
+                target = os.path.realpath(directory / name)
+                if _is_below(target, root):
+                    relative = os.path.relpath(target, root)
+                    with directory_in_sandbox(root, os.path.dirname(relative)) as parent:
+                        status = os.lstat(parent / os.path.basename(relative))
             yield _make_file_info(f"{path.rstrip('/')}/{display_name}", status)
 
 

@@ -93,7 +93,12 @@ def _build_answer(request: _Request) -> bytes:
     """Return the 400 response, which gives the HTTPS address and warns if a password was sent in clear text."""
     # Only a well-formed host is repeated, so that nobody can make the server print a text of their choice.
     host = _HOST.fullmatch(request.headers.get("host", ""))
-    address = f"https://{host[1]}{host[2] or ':80'}/" if host else "https://"
+    if host:
+        name, colon_and_port = host.groups()
+        # A Host without a port means that the client connected to port 80, which an https:// URL has to spell out.
+        address = f"https://{name}{colon_and_port or ':80'}/"
+    else:
+        address = "https://"
     line = f"This port accepts only HTTPS: use {address} instead."
     if "authorization" in request.headers:
         line += " Your password was sent unencrypted, so consider changing it."

@@ -28,21 +28,29 @@ class LocalPeer(NamedTuple):
 
 def find_local_peer(peer: Endpoint, own: Endpoint) -> LocalPeer | None:
     """Return the socket that is bound to `peer` and connected to `own`, or None if no process on this host has it."""
+    # Maps each table to search to the prefix that addresses have in it. An IPv4 connection may also be in tcp6, because
     # Java connects to IPv4 addresses with IPv6 sockets.
-    tables = {"tcp6": ""} if ":" in peer[0] else {"tcp": "", "tcp6": "::ffff:"}
+    is_ipv6 = ":" in peer[0]
+    tables = {"tcp6": ""} if is_ipv6 else {"tcp": "", "tcp6": "::ffff:"}
+
     for table, prefix in [*tables.items()] * _READINGS:
         with suppress(OSError):  # no IPv6, or no file descriptor left
             text = Path("/proc/net", table).read_text(encoding="ascii")
             position = text.find(f" {_format_for_proc(prefix, peer)} {_format_for_proc(prefix, own)} ")
             if position >= 0:
-                columns = text[text.rfind("\n", 0, position) + 1 :].split(maxsplit=_INODE + 1)
-                # A socket that its process has closed has no inode, and is listed as root's.
-                return LocalPeer(int(columns[_UID]), int(columns[_INODE])) if columns[_INODE] != "0" else None
+                line_start = text.rfind("\n", 0, position) + 1
+                columns = text[line_start:].split(maxsplit=_INODE + 1)
+                # A socket that its process has closed has no inode, and is listed as root's. It must not count as root.
+                if columns[_INODE] == "0":
+                    return None
+                return LocalPeer(int(columns[_UID]), int(columns[_INODE]))
     return None
 
 
 def _format_for_proc(prefix: str, endpoint: Endpoint) -> str:
     """Format an address and port as /proc/net/tcp lists them. `prefix` maps an IPv4 address into IPv6, if needed."""
-    address, port = prefix + endpoint[0].partition("%")[0], endpoint[1]
+    host, port = endpoint
+    address = prefix + host.partition("%")[0]  # without an IPv6 zone such as %eth0
     packed = socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address)
+    # The kernel prints an address as 32-bit words in the host's byte order, in hexadecimal.
     return "".join(f"{word:08X}" for (word,) in struct.iter_unpack("=I", packed)) + f":{port:04X}"

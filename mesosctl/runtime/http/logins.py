@@ -101,23 +101,25 @@ class Logins:
             return None
 
         identify(request, name, proven=False)
-        proof = await self._find_matching_hash(login, password, request.remote or "")
+        matched_hash = await self._find_matching_hash(login, password, request.remote or "")
         # The login may have been revoked while its hash was being computed.
-        if proof is None or not self._is_current(login, proof):
+        if matched_hash is None or not self._is_current(login, matched_hash):
             return None
 
         set_login(request, login)
         if request.transport:
-            self.end_when_revoked(request.transport, login, proof)
+            self.end_when_revoked(request.transport, login, matched_hash)
         return login
 
-    def end_when_revoked(self, connection: asyncio.BaseTransport, login: LoginEntry, proof: str = _CLEAR_TEXT) -> None:
+    def end_when_revoked(
+        self, connection: asyncio.BaseTransport, login: LoginEntry, matched_hash: str = _CLEAR_TEXT
+    ) -> None:
         """Arrange to close a connection if its login is revoked or changed.
 
         `matched_hash` is the hash that the connection's password matched.
         """
         if self._path:
-            self._connections[connection] = login, proof
+            self._connections[connection] = login, matched_hash
             if self._watch_timer is None:
                 self._watch_timer = asyncio.get_running_loop().call_later(
                     WATCH_SECONDS, self._close_revoked_connections
@@ -161,13 +163,15 @@ class Logins:
             self._results = dict.fromkeys(accepted[-_MAX_CACHED_RESULTS // 2 :], True)
         self._results[key] = matches
 
-    def _is_current(self, login: LoginEntry, proof: str) -> bool:
+    def _is_current(self, login: LoginEntry, matched_hash: str) -> bool:
         """Check whether a login still exists with the same rights, and still has the password hash `matched_hash`."""
         current = self._listed.get(login.name) or self._administrators.get(login.name)
         if current is login:
             return True
-        same_rights = current is not None and replace(current, hashes=login.hashes) == login
-        return current is not None and same_rights and proof in (_CLEAR_TEXT, *current.hashes)
+        if current is None:
+            return False
+        same_apart_from_hashes = replace(current, hashes=login.hashes) == login
+        return same_apart_from_hashes and matched_hash in (_CLEAR_TEXT, *current.hashes)
 
     def _close_revoked_connections(self) -> None:
         """Close the connections whose login was revoked or changed. This runs every second."""
@@ -179,8 +183,8 @@ class Logins:
 
         # `get` is called only for its side effect: it reads the file again if it has changed, and logs a failure.
         self.get("")
-        for connection, (login, proof) in [*self._connections.items()]:
-            if not connection.is_closing() and not self._is_current(login, proof):
+        for connection, (login, matched_hash) in [*self._connections.items()]:
+            if not connection.is_closing() and not self._is_current(login, matched_hash):
                 log.warning("Closing a connection of %r: the login was revoked or changed", login.name)
                 assert isinstance(connection, asyncio.WriteTransport)
                 connection.abort()

@@ -61,8 +61,10 @@ async def _encode_protobuf(message: WireMessage) -> Parts:
             await prepare_codec(field.type, MediaType.PROTOBUF)
             parts += await value.encode_in_pieces(partial(_encode_entries, field.number))
         elif _contains_lazy_list(value):
-            for element in value if isinstance(value, tuple) else (value,):
+            elements = value if isinstance(value, tuple) else (value,)
+            for element in elements:
                 element_parts = await _encode_protobuf(element)
+                # `head` returns the field's tag and the length that precede an embedded message.
                 parts += (head(field.number, length(element_parts)), *element_parts)
         else:
             ordinary_fields[field.name] = value
@@ -81,7 +83,9 @@ def _contains_lazy_list(value: object) -> bool:
     return False
 
 
-def _encode_entries(number: int, entries: list[Any]) -> bytes:
+def _encode_entries(field_number: int, entries: list[Any]) -> bytes:
     """Encode `entries` as elements of a repeated protobuf field: each entry follows its tag and its length."""
     encoded = (encode(entry, MediaType.PROTOBUF) for entry in entries)
-    return b"".join(part for encoded_entry in encoded for part in (head(number, len(encoded_entry)), encoded_entry))
+    return b"".join(
+        part for encoded_entry in encoded for part in (head(field_number, len(encoded_entry)), encoded_entry)
+    )
