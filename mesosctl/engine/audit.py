@@ -1,8 +1,9 @@
 """Writes and reads the audit log: who ran which command and when, with which result, and what it changed on which host.
 
-The log is a file of JSON lines in the cluster's state folder on this machine, with secrets masked. An operation writes
-one line when it begins and one when it ends, so a killed operation has only the first. Ansible applies a run in many
-parts, and writes a line for each part that changed something.
+The log is a file of JSON lines, with secrets masked. It is in the cluster's state folder on the control machine, which
+is the machine that runs mesosctl. A "run" is one execution of a command. It writes one line when it begins and one when
+it ends, so a killed run has only the first. Ansible applies a run in many parts, and writes a line for each part that
+changed something.
 
 Each host also logs the changes made to it, from any control machine (`log_change` in resources/prelude.sh).
 `read_host_logs` fetches those logs.
@@ -133,7 +134,8 @@ def _merge_ansible_part(run: dict[str, Any], part: dict[str, Any]) -> None:
 def merge_runs(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Merge this machine's runs with those that the hosts have recorded, and return them oldest first.
 
-    This machine's fields take precedence. But only the hosts know what a killed run has changed.
+    If both know a run, this machine's fields take precedence. The hosts' record fills in the missing fields, such as
+    the changes of a killed run, which never wrote its final line here.
     """
     known = {record["run"]: record for record in own}
     for record in others:
@@ -142,9 +144,9 @@ def merge_runs(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[
 
 
 def sort_by_time(entries: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Sort runs and API requests, oldest first.
+    """Sort runs, or entries of the servers' logs of API requests, oldest first.
 
-    The final `Z` of each time is ignored, because only some times have fractions of a second before it.
+    The times are compared as text, without their final `Z`. Otherwise `00.5Z` would sort before `00Z`.
     """
     return sorted(entries, key=lambda entry: str(entry.get("time", "")).rstrip("Z"))
 
@@ -180,7 +182,7 @@ def read_host_logs(run: Run) -> list[dict[str, Any]]:
     runs: dict[str, dict[str, Any]] = {}
     for host, changes in lines.items():
         for line in changes:
-            # Skip a last line that is incomplete.
+            # A line has five fields: time, run, user, action and change. Skip a last line that is incomplete.
             if line.count("\t") == 4:
                 _add_host_change(runs, host, *line.split("\t"))
     for record in runs.values():
@@ -194,6 +196,7 @@ def _add_host_change(
     """Add one line of a host's change log to the record of its run, and create that record if necessary."""
     new = {"result": UNKNOWN, "run": run, "time": _format_time(int(time)), "user": user, "action": action}
     record = runs.setdefault(run, {**new, "hosts": [], "changes": {}})
+    # List the host both among the run's hosts and among the hosts that had this change.
     for names in (record["hosts"], record["changes"].setdefault(change, [])):
         if host not in names:
             names.append(host)

@@ -1,11 +1,12 @@
-"""Checks whether another program on a host already uses the files, directories or ports that a run wants to use.
+"""Checks whether another program on a host already uses the files, directories or ports that mesosctl wants to use.
 
-What a run wants to use is its "claims" (`tasks/safety_checks/claims.py`). Claims that the host's own record of
-mesosctl's changes already covers need no check, and if that is all of them, the host is not contacted. The others are
-inspected with `facts/claim_conflicts.sh`.
+What a run of mesosctl wants to use is called its "claims" (`tasks/safety_checks/claims.py`). Each host keeps a record
+of the paths that are mesosctl's own, and these need no check. Nor do free ports. The remaining claims, if there are
+any, are inspected on the host with `facts/claim_conflicts.sh`.
 
-Whatever is found there and is not ours is called an "occupant", and is added to the host's facts. The safety check in
-`tasks/safety_checks/ownership.py` then refuses the run.
+A file, directory or listening process that is found there and is not ours is called an "occupant". It is added to the
+host's facts (what is known about the host). The safety check in `tasks/safety_checks/ownership.py` then refuses the
+run.
 """
 
 from __future__ import annotations
@@ -30,13 +31,16 @@ from mesosctl.tasks.safety_checks.claims import Claims
 
 
 class PortHolder(NamedTuple):
-    """A process that listens on a port. `unit` and `program` are `-` if they are unknown."""
+    """A process that listens on a port."""
 
     unit: str
+    """Its systemd unit, or `-` if that is unknown."""
     program: str
+    """The service that its command line belongs to, such as `zookeeper`, or `-` if that is unknown."""
     place: str
     """Where the process runs: `host` or `container`."""
     name: str
+    """The name of the process, from /proc/PID/comm."""
 
 
 def add_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
@@ -162,13 +166,18 @@ def _parse_port_holders(answer: PrintedValues) -> dict[int, list[PortHolder]]:
 
 
 def _is_ours(holder: PortHolder, service: str, installed: set[str], facts: Facts) -> bool:
-    """Return whether the process that listens on the port of `service` belongs to mesosctl's installation."""
+    """Return whether the process that listens on the port of `service` belongs to mesosctl's installation.
+
+    `installed` has the services whose units mesosctl has written on this host.
+    """
     unit = holder.unit.removesuffix(".service")
-    # Installing the package has started this unit, and the run will disable it.
+    # mesosctl has installed an OS package with this name. The package has started its unit, and the run will disable
+    # it.
     if unit in facts.mesos.packages:
         return True
     if holder.program in installed and (facts.init != "systemd" or unit == holder.program):
-        # This may be another one of our services, which will move to its new port.
+        # The holder is one of our services, though perhaps not `service`. In that case the run moves it to its new
+        # port.
         return True
     in_own_container = holder.place == "container" and holder.program == service and service in facts.running
     return service in installed and (unit == service or in_own_container)

@@ -1,12 +1,12 @@
 """Runs one shell command on one host, and separates its output from everything else that the host prints.
 
 The command runs as root in a sh that reads it from standard input, so no process list shows it. The command's own input
-is empty. Its output is framed by two marker lines with a random nonce. Whatever a login shell prints before the first
-marker is ignored, and a missing second marker means that the output was cut off.
+is empty. Its output is framed by two marker lines, `NONCE begin` and `NONCE end STATUS`, where NONCE is a random word.
+Whatever a login shell prints before the first is ignored, and a missing second one means that the output was cut off.
 
-Commands whose standard error is kept separate share one login session, so each costs only one round trip. In that
-session's standard error one cannot see where a command ends. So the errors are printed after the output instead,
-following a third marker line.
+Standard error is either merged into the output or kept separate. In the second case, successive commands reuse one
+login session, so each costs only one round trip. But that session's own standard error does not show where a command
+ends. So a command's errors are collected, and printed on standard output after the marker line `NONCE errors`.
 """
 
 from __future__ import annotations
@@ -57,6 +57,7 @@ def _wrap_command(command: str, nonce: str, *, joined: bool) -> str:
     end = f"printf '\\n%s %s\\n' '{nonce} end' $?"
     if joined:
         return f"{head}{run} 2>&1\n{end}\n}}\nmain </dev/null\n"
+    # Descriptor 3 lets the output through at once, while `rest` collects the errors and the end marker.
     return (
         f"{head}{{ rest=$( {run} 2>&1 >&3 3>&-; {end}); }} 3>&1\n"
         f"printf '\\n%s\\n%s\\n' '{nonce} errors' \"$rest\"\n}}\nmain </dev/null; exit\n"
@@ -75,7 +76,8 @@ class _OutputParser:
         self.empty = False
         """Whether the last line was empty. Such a line is held back until another one follows.
 
-        If none does, it was printed by our wrapper, which adds a newline to end the command's last line.
+        If none follows, the empty line came from the newline that our wrapper prints before a marker. In that case the
+        command's own output ended with a newline.
         """
         self.status: int | None = None
 

@@ -1,8 +1,8 @@
-"""Builds the shell code for the facts that only the preflight check (`mesosctl check`) needs.
+"""Builds the shell code for the "deep" facts about a host, which only the preflight check (`mesosctl check`) needs.
 
 These facts go beyond the host's own files. `deep_facts.sh` resolves the names of other hosts and tries to connect to
 their ports; such an attempt is called a "knock". `prerequisites.sh` tests the package sources and the folders for data.
-`gather.py` appends this code to its own program.
+`gather.py` appends this code to the shell program that gathers the ordinary facts.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from mesosctl.templates.filters import sh
 
 
 def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
-    """Return the shell code that gathers the facts `Extra.PREFLIGHT`, and optionally `Extra.PREREQUISITES`.
+    """Return the shell code that tests names, ports and root's SSH login, and optionally the prerequisites.
 
-    It runs after facts/host.sh.
+    The code runs after facts/host.sh.
     """
     connections = list(ports.list_outgoing_connections(cluster, host))
     names = [
@@ -34,6 +34,8 @@ def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -
         "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
         "knocks": "\n".join(f"{other.address} {port.number}" for other, port in connections),
     }
+
+    # The lookups and knocks run in the background, so the program must not end without waiting for them.
     rest = _build_prerequisites_query(cluster, host) if prerequisites else "wait\n"
     return render_script("engine/deep_facts.sh", variables) + _build_root_login_query(cluster) + rest
 
@@ -68,6 +70,8 @@ def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
         "apt_name": package_managers.APT_CONF.rpartition("/")[2],
         "apt_conf": package_managers.apt_conf(cluster),
         "dnf_conf": package_managers.dnf_conf(cluster),
+        # With `docker.source: auto`, Docker's repository is needed only where the distribution has no package of
+        # Docker.
         "repositories": _get_docker_repository(cluster, host, "docker"),
         "without_apt": _get_docker_repository(cluster, host, "auto"),
         "from_epel": " ".join(acme_packages(cluster)) if host.has(Role.INGRESS) else "",

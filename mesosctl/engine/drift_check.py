@@ -1,15 +1,17 @@
-"""The drift check: one read-only program on each host compares the resources of all stages with what the host has.
+"""The drift check: one read-only shell program on each host compares the desired state with what the host has.
 
-A resource is one piece of desired state, and a stage is a group of resources that are applied together. The result of
-the check for one stage on one host is a "finding". A dry run only reports the findings. A real run applies each stage
-to the hosts that differ in it, with a program that checks each resource again.
+A "resource" is one piece of desired state, and a "stage" is a group of resources that are applied together. A "step" is
+a stage with the function that computes its resources from the cluster and a host's facts. The result of the check for
+one stage on one host is a "finding". A dry run only reports the findings. A real run applies each stage to the hosts
+that differ in it, with a program that checks each resource again.
 
 Applying a stage needlessly only costs time, but skipping one wrongly would be a false success. So a finding that a
 stage is up to date expires when any of these happens:
 
 - The cluster or the facts from which its resources were computed are replaced.
 - Any program may have written to that host. A package or a command can change things that no resource describes.
-- A service changes on any host, if the stage requires a service to be ready. That service may depend on the other.
+- A service changes on any host, if the stage requires a service to be ready. The required service may depend on the
+  changed one.
 - A sixth of the duration of the host's lock has passed. Only running a program on the host renews its lock.
 
 The host is then checked again, up to the next stage that is known to differ. No finding outlives the run. Restarts that
@@ -40,7 +42,9 @@ CHECKS_PER_LOCK = 6
 
 @frozen(kw_only=True)
 class RunState:
-    """The state of a run when a host was checked. A finding expires when the run moves on from it."""
+    """The state of a run when a host was checked. It is compared with the current state to tell if a finding
+    expired.
+    """
 
     cluster: Cluster
     facts: Facts
@@ -59,6 +63,7 @@ class StageFinding:
     """
 
     checked_in: RunState
+    """The state of the run at the time of the check."""
     results: Sequence[Result] = ()
     """Empty if the stage gives the host no resources."""
     notes: Sequence[str] = ()
@@ -150,8 +155,9 @@ class DriftCheck:
         for later in self._list_steps_worth_checking(host, first + 1, cluster):
             by_step[later] = self._compute_resources(host, later, state)
 
+        # The check never writes, even in a real run, whose own mode has `write` set.
         mode = Mode(write=False, before_writing=True) if self._mode.write else self._mode
-        # The stage itself asks a service's members for their state, just before it restarts any.
+        # Do not ask the members of a quorum who leads. The stage does that itself, just before it restarts any of them.
         mode = replace(mode, asks_members=False)
         resources = list(chain.from_iterable(by_step.values()))
         stage_name = self._steps[first].stage.name
@@ -180,7 +186,10 @@ class DriftCheck:
             yield position
 
     def _compute_resources(self, host: Host, position: int, state: RunState) -> Sequence[Resource]:
-        """Return a step's resources, in the order in which `StageRun` would apply them."""
+        """Return a step's resources, in the order in which they would be applied.
+
+        A real run applies the "shared" resources last. Those restart services that belong to other software.
+        """
         resources = self._steps[position].resources(state.cluster, state.cluster.host(host.name), state.facts)
         return sorted(resources, key=is_shared) if self._mode.write else resources
 
@@ -209,6 +218,7 @@ def _split_into_findings(
         results = [reader.results[index] for index in indices if index in reader.results]
         is_checked = len(results) == len(resources) and all(result.status is not Status.FAILED for result in results)
         pending = [item for item, result in zip(resources, results, strict=False) if result.status is Status.PENDING]
+        # Such a resource needs no change itself, but leaves something to do for a program that writes.
         has_unfinished_work = not reader.unfinished.isdisjoint(indices)
 
         finding = StageFinding(

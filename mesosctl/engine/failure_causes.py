@@ -1,7 +1,7 @@
 """Recognises why something failed on a host, and builds an error with advice on what to do about it.
 
-A "cause" is a short id such as `no-space`, which also appears in reports. The table `SIGNS` finds it from the messages
-that the host's tools print, and has the advice ("fix") for each.
+A "cause" is a short id such as `no-space`, which also appears in reports. The table `KNOWN_CAUSES` recognises a cause
+by the messages that the host's tools print, and has the advice ("fix") for it.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ KEEPS_EXITING = "keeps-ending"
 LOCK_LOST = "lock-lost"
 NO_SPACE = "no-space"
 _FIXED_BY_INSTALLING = (KEEPS_EXITING, "not-installed")
-"""The causes whose fix in SIGNS contains the placeholder `{command}`."""
+"""The causes whose fix in KNOWN_CAUSES contains the placeholder `{command}`."""
 
 SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
@@ -116,8 +116,8 @@ def classify_failure(host: str, result: Result) -> TransportError:
 def make_lock_error(host: str, reason: str, named: str = "", holder: str = "") -> TransportError:
     """Return the error for a host that could not be locked.
 
-    If another run has the lock, `holder` describes that run. Otherwise the lock could not be written: `reason` is the
-    host's message, and `named` is the id of the cause, if the host has reported one.
+    If another run of mesosctl has the lock, `holder` describes that run. Otherwise the lock could not be written:
+    `reason` is the host's message, and `reported_cause` is the id of the cause, if the host has reported one.
     """
     if holder:
         return LockedError(host, Holder.parse(holder))
@@ -126,7 +126,7 @@ def make_lock_error(host: str, reason: str, named: str = "", holder: str = "") -
 
 
 def _match_cause(message: str, named: str = "") -> tuple[str, str] | None:
-    """Return the id and the fix of the first cause that has the id `named` or whose text is in `message`, or None."""
+    """Return the id and the fix of the first cause that is `reported_cause` or has a text in `message`, or None."""
     for cause, signs, fix in SIGNS:
         if cause == named or any(sign.lower() in message.lower() for sign in signs):
             return cause, fix.format(command="bootstrap")
@@ -140,14 +140,14 @@ def adapt_fix_to_command(command: str, failure: HostFailure) -> HostFailure:
 
 
 def make_crash_loop_error(host: str, service: str, faults: Sequence[str]) -> TransportError:
-    """Return the error for a service that keeps exiting. It quotes the one of the log lines `faults` that says why."""
+    """Return the error for a service that keeps exiting. It quotes the most telling of its log's `error_lines`."""
     message = _add_reason_from_log("the service keeps exiting", faults).partition("\n")[0]
     result = Result(resource=f"service {service}", status=Status.FAILED, message=message, cause=KEEPS_EXITING)
     return classify_failure(host, result)
 
 
 def _add_reason_from_log(message: str, faults: Sequence[str]) -> str:
-    """Return `message` with the most telling of the log lines `faults` added to its first line.
+    """Return `message` with the most telling of a log's `error_lines` added to its first line.
 
     The other log lines follow at the end. A line that matches a known cause is preferred.
     """

@@ -1,8 +1,9 @@
 """Gathers the facts of a host: its operating system, packages, services, ports, and what mesosctl has installed.
 
-Every run does this first, in one round trip per host, because the desired state depends on the facts. The `*.sh` files
-of the package `facts` are joined into one program, which prints lines of the form `NONCE KEY VALUE`. `FactsReader` and
-the modules of that package parse them into a `Facts`.
+Every command that works on hosts does this first, in one round trip per host, because the desired state depends on the
+facts. The `*.sh` files of the package `facts` are joined into one shell program. It prints lines of the form `NONCE KEY
+VALUE`, where the nonce is a random word that sets them apart from other output. `FactsReader` and the modules of that
+package parse the lines into a `Facts`.
 """
 
 from __future__ import annotations
@@ -79,11 +80,14 @@ def gather(
 ) -> Facts:
     """Run the facts program on a host, and return its facts.
 
-    With a `lock`, the host is locked first, for a run that will change it. `awaited` is called if the program has to
-    wait for that lock.
+    With a `lock`, the host is locked first, for a command that will change it. `awaited` is called with the lock's
+    holder if the program has to wait for that lock.
 
-    `deep` also gathers the costly facts `Extra.PREFLIGHT` and `Extra.OCCUPANTS`, and with `prerequisites` also
-    `Extra.PREREQUISITES`. Raises TransportError if the host is locked or its output is incomplete.
+    Costly facts come in optional groups (`Extra`), and a group that was not gathered is marked as such. `deep` gathers
+    the results of network tests (PREFLIGHT), and finds other programs that use our files or ports (OCCUPANTS). With
+    `prerequisites`, it also gathers what an installation needs, such as free disk space (PREREQUISITES).
+
+    Raises TransportError if the host is locked or its output is incomplete.
     """
     nonce = secrets.token_hex(8)
     reader = FactsReader(nonce, awaited)
@@ -97,6 +101,7 @@ def gather(
         raise make_connection_lost_error(host.name)
 
     gathered = reader.build_facts()
+    # Remember when the host's certificates expire, so that a warning can be printed later.
     certificate_ends.record_expiries(host.name, gathered.certificates)
     if deep:
         omitted = (Extra.PACKAGES,) if prerequisites else (Extra.PACKAGES, Extra.PREREQUISITES)
@@ -147,9 +152,9 @@ class FactsReader(PrintedValues):
         self._awaited = awaited
         self._asked_at = time.time()
         self.clock = self.clock_uncertainty = 0.0
-        """The offset of the host's clock and its uncertainty, as in `Facts`.
+        """The host's clock is at least `clock` seconds ahead of ours, and at most `clock_uncertainty` seconds more.
 
-        They are valid only if this reader was created before the program was sent.
+        Both are valid only if this reader was created before the program was sent.
         """
 
     @property
@@ -158,7 +163,11 @@ class FactsReader(PrintedValues):
         return self.first("lock").partition(" ")[2]
 
     def add_line(self, line: str) -> None:
-        """Store a line. Also report at once if the program waits for the lock, and time the host's clock reading."""
+        """Store a line, and handle the two that cannot wait until the end.
+
+        `awaited` means that the program waits for the host's lock, which is reported at once. `clock` has the host's
+        time, which is compared with ours as it arrives.
+        """
         super().add_line(line)
         if line.startswith(f"{self._prefix}awaited "):
             self._awaited(self.first("awaited"))
@@ -169,6 +178,7 @@ class FactsReader(PrintedValues):
 
     def build_facts(self) -> Facts:
         """Return the facts that the collected lines describe. Call this after the program has ended."""
+        # The padding makes missing fields empty.
         os_id, version, codename, like = [*self.first("os").split("|"), "", "", "", ""][:4]
         kernel = self.first("kernel").split()
         selinux = {"1": "enforcing", "0": "permissive"}.get(self.first("selinux"))

@@ -42,8 +42,12 @@ class HostProgram:
     ) -> None:
         """Compile the program. Nothing is sent yet.
 
-        `mode`, `step_timeout`, `lock`, `unlock` and `dirty` are described at `compile_program`. `mask` and the
-        callbacks `started`, `finished` and `awaited` are described at `ResultReader`.
+        `mode` says whether the program changes the host or only checks it. `step_timeout` limits each package or
+        service step, in seconds. The program takes or renews `lock`, and with `unlock` releases it at the end. `dirty`
+        has the services that earlier stages of a dry run would restart.
+
+        `mask` hides secrets in the output. `started` and `finished` report the progress of resources, and `awaited` is
+        called if the program has to wait for the lock.
         """
         nonce = secrets.token_hex(8)
         self._host = host

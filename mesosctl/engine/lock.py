@@ -1,11 +1,12 @@
 """The locks that allow only one operation at a time on a cluster.
 
 There are two kinds. The control machine, where mesosctl runs, has a file lock that ends with the process that holds it.
-Every host has a lock with an owner and an expiry time, which the shell programs take and renew (resources/lock.sh).
+Every host has a lock with an owner and an expiry time. The shell programs that mesosctl runs on the host take and renew
+that lock (resources/lock.sh).
 
-If a killed run has left a host's lock behind, a later run that holds the same file lock takes it over at once. The file
-lock proves that the earlier run is dead. Any other lock on a host is respected until it expires, or until `mesosctl
-unlock` releases it.
+If a killed run of mesosctl has left a host's lock behind, a later run that holds the same file lock takes the host's
+lock over at once. The file lock proves that the earlier run is dead. Any other lock on a host is respected until it
+expires, or until `mesosctl unlock` releases it.
 """
 
 from __future__ import annotations
@@ -106,13 +107,14 @@ class ClusterLock:
         self.held: set[str] = set()
         """The names of the hosts that are known to have our lock. An operation that reboots a host removes its name."""
         self._lost_on = ""
+        """The name of the host on which our lock was found to be lost, or ""."""
 
     @contextmanager
     def track_program(self, host: Host, *, unlock: bool = False) -> Iterator[Lock]:
-        """Provide the lock for one program on `host`, which the body of the `with` runs, and record what became of it.
+        """Provide the lock for one program on `host`, which the body of the `with` runs.
 
-        `unlock` says that the program releases the lock when it ends. Once the lock on any host has been lost, this
-        raises TransportError for every host.
+        Afterwards, `hosts` and `held` say whether the host still has our lock. `unlock` says that the program releases
+        the lock when it ends. Once the lock on any host has been lost, this raises TransportError for every host.
         """
         if self._lost_on:
             raise make_lock_error(host.name, f"this run has lost its lock on {self._lost_on}", LOCK_LOST)
@@ -158,8 +160,9 @@ def make_host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: 
 
 
 def build_unlock_script(run_id: str) -> str:
-    """Return shell code that releases a run's lock on a host. It prints `held_by` if a program of the run still
-    runs.
+    """Return shell code that releases a run's lock on a host.
+
+    If a program of that run is still active there, the code prints a `held_by` line.
     """
     return f"unlock {shlex.quote(run_id)}\n"
 

@@ -72,7 +72,10 @@ class LockedError(TransportError):
 
 
 def group_by_run(holders: Mapping[str, Holder]) -> list[tuple[Holder, list[str]]]:
-    """Group the holders of several hosts by run. Return each run's earliest holder, with the names of its hosts."""
+    """Group the locked hosts by the run that holds their lock. `holders` has the holder of each host, by host name.
+
+    For each run, return the `Holder` of the lock that it took first, and the names of its hosts.
+    """
     hosts: dict[str, list[str]] = {}
     for name, holder in holders.items():
         hosts.setdefault(holder.run, []).append(name)

@@ -1,8 +1,9 @@
 """Checks that a host still accepts SSH logins after its packages have changed.
 
-An upgraded library can break sshd while the run's own connection keeps working. So after a package change, a second
-login is tried while the first is still open. If it fails, no packages are changed on any further host. To limit the
-damage, hosts whose libraries may be upgraded wait until one similar host (a canary) has passed this check.
+An upgraded library can break sshd while mesosctl's existing connection keeps working. So after a package change, a
+second login is tried while the first is still open. If the second login fails, no packages are changed on any further
+host. To limit the damage, hosts whose libraries may be upgraded wait until one similar host (a canary) has passed this
+check.
 """
 
 from __future__ import annotations
@@ -119,7 +120,7 @@ def _test_new_login(run: Run, host: Host, extra_message: str = "") -> None:
 
 
 def _run_sshd_self_test(run: Run, host: Host) -> str:
-    """Run `sshd -t` over the connection that is still open, and return its complaint, or "" if it has none."""
+    """Run `sshd -t` over the connection that is still open, and return its error message, or "" if it succeeds."""
     with suppress(TransportError):
         result = run.connection(host).run("PATH=$PATH:/usr/sbin; sshd -t\n", lambda line: None, timeout=TIMEOUT)
         if result.exit_status:

@@ -35,6 +35,6 @@ def ask(
 def ask_one(run: Run, host: Host, body: str, answer_of: Callable[[str], Kind], *, timeout: float) -> Kind:
     """Run a script on one host, and return what it printed. Raises TransportError.
 
-    `answer_of` is the class that collects the lines, or another function that creates a collector for a nonce.
+    `make_collector` gets the nonce, and returns the object that collects the lines. It is usually `PrintedValues`.
     """
     return run_query([body], host.name, partial(run.connection(host).run, timeout=timeout), answer_of)

@@ -1,8 +1,8 @@
 """The base class for downloading the packages of an offline bundle with apt (`apt.py`) or dnf (`dnf.py`).
 
 A bundle is one file from which hosts without internet access are installed. The package manager works in a private root
-directory in which nothing is installed. It therefore downloads every dependency, it can do so for any release, and it
-leaves this machine's own packages and package lists untouched.
+directory in which nothing is installed. So it downloads every dependency, works for any release of the target
+distribution, and leaves this machine's own packages and package lists untouched.
 """
 
 from __future__ import annotations
@@ -139,7 +139,7 @@ class PackageRoot(ABC):
         return self._make_error(output, "run this again: it continues where it stopped")
 
     def _make_error(self, output: str, fix: str) -> MesosctlError:
-        """Return an error with up to five explanatory lines of the package manager's output, or else with its end."""
+        """Return an error that quotes up to five explanatory lines of the output, or else the output's last part."""
         reasons = dict.fromkeys(line.strip() for line in self._extract_error_lines(output))
         text = "\n  ".join(list(reasons)[:5]) or output.strip()[-500:]
         return MesosctlError(
