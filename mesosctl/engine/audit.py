@@ -126,21 +126,22 @@ def _merge_ansible_part(run: dict[str, Any], part: dict[str, Any]) -> None:
     run["hosts"] = sorted({*run["hosts"], *part["hosts"]})
     run["changed"] += part["changed"]
     for name, hosts in part["changes"].items():
-        run["changes"].setdefault(name, []).extend(host for host in hosts if host not in run["changes"].get(name, ()))
+        known_hosts = run["changes"].setdefault(name, [])
+        known_hosts.extend(host for host in hosts if host not in known_hosts)
     run["failed_hosts"].update(part["failed_hosts"])
     run["result"] = "failed" if run["failed_hosts"] else "ok"
 
 
-def merge_runs(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def merge_runs(local_runs: list[dict[str, Any]], host_runs: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Merge this machine's runs with those that the hosts have recorded, and return them oldest first.
 
     If both know a run, this machine's fields take precedence. The hosts' record fills in the missing fields, such as
     the changes of a killed run, which never wrote its final line here.
     """
-    known = {record["run"]: record for record in own}
-    for record in others:
-        known[record["run"]] = record | known.get(record["run"], {})
-    return sort_by_time(known.values())
+    runs_by_id = {record["run"]: record for record in local_runs}
+    for record in host_runs:
+        runs_by_id[record["run"]] = record | runs_by_id.get(record["run"], {})
+    return sort_by_time(runs_by_id.values())
 
 
 def sort_by_time(entries: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
@@ -194,12 +195,12 @@ def _add_host_change(
     runs: dict[str, dict[str, Any]], host: str, time: str, run: str, user: str, action: str, change: str
 ) -> None:
     """Add one line of a host's change log to the record of its run, and create that record if necessary."""
-    new = {"result": UNKNOWN, "run": run, "time": _format_time(int(time)), "user": user, "action": action}
-    record = runs.setdefault(run, {**new, "hosts": [], "changes": {}})
+    run_fields = {"result": UNKNOWN, "run": run, "time": _format_time(int(time)), "user": user, "action": action}
+    record = runs.setdefault(run, {**run_fields, "hosts": [], "changes": {}})
     # List the host both among the run's hosts and among the hosts that had this change.
-    for names in (record["hosts"], record["changes"].setdefault(change, [])):
-        if host not in names:
-            names.append(host)
+    for host_names in (record["hosts"], record["changes"].setdefault(change, [])):
+        if host not in host_names:
+            host_names.append(host)
 
 
 def _collect_changes(report: Report) -> dict[str, list[str]]:
@@ -215,10 +216,12 @@ def _collect_changes(report: Report) -> dict[str, list[str]]:
 
 def _mask_command_line(command: Sequence[str], mask: Callable[[str], str]) -> list[str]:
     """Return a command line with its secrets masked, including one that follows its option, as in `--password WORD`."""
-    return [
-        HIDDEN if mask(f"{before} {word}").startswith(f"{before} {HIDDEN}") else mask(word)
-        for before, word in zip(["", *command], command, strict=False)
-    ]
+    masked: list[str] = []
+    for previous_word, word in zip(["", *command], command, strict=False):
+        # `mask` recognises the value of an option only if it sees the option too.
+        is_secret_value = mask(f"{previous_word} {word}").startswith(f"{previous_word} {HIDDEN}")
+        masked.append(HIDDEN if is_secret_value else mask(word))
+    return masked
 
 
 def _append(cluster: Cluster, record: dict[str, Any]) -> None:

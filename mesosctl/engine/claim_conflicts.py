@@ -26,8 +26,7 @@ from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListe
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import format_entries, without_comments
 from mesosctl.resources.types import Directory
-from mesosctl.tasks.safety_checks import claims as places
-from mesosctl.tasks.safety_checks.claims import Claims
+from mesosctl.tasks.safety_checks.claims import Claims, list_bootstrap_claims, unit_paths
 
 
 class PortHolder(NamedTuple):
@@ -45,7 +44,7 @@ class PortHolder(NamedTuple):
 
 def add_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
     """Return the host's facts with the occupants of everything that `bootstrap` would claim. Raises TransportError."""
-    return inspect_claims(places.list_bootstrap_claims(cluster, host, facts), host.name, facts, execute)
+    return inspect_claims(list_bootstrap_claims(cluster, host, facts), host.name, facts, execute)
 
 
 def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:
@@ -61,19 +60,19 @@ def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) ->
     functions = without_comments(render_script("facts/claim_conflicts.sh", {"managed": managed}))
     answer = run_query([functions, "open_state\n", *calls], host, execute, PrintedValues)
 
+    # A "marked" file has mesosctl's header, so it is ours even if the host's record lacks it.
     own_paths = facts.ownership.paths.union(answer.all("marked"))
-    installed_services = {service for service in claims.units if own_paths.intersection(places.unit_paths(service))}
+    installed_services = {service for service in claims.units if own_paths.intersection(unit_paths(service))}
     holders = _parse_port_holders(answer)
     own_ports = {
         port.number
         for port in claims.ports
         if any(_is_ours(holder, port.program, installed_services, facts) for holder in holders.get(port.number, ()))
     }
+    foreign_holders = {port: port_holders for port, port_holders in holders.items() if port not in own_ports}
 
     occupants: tuple[Occupant, ...] = (
-        *_find_foreign_listeners(
-            claims, {port: port_holders for port, port_holders in holders.items() if port not in own_ports}
-        ),
+        *_find_foreign_listeners(claims, foreign_holders),
         *_find_foreign_files(claims, installed_services, answer),
         *_find_foreign_directories(claims, answer),
     )
@@ -90,7 +89,7 @@ def _list_inspection_calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, 
     paths = [file.path for file in claims.files]
     for service, unit in claims.units.items():
         if unit not in recorded:
-            paths += places.unit_paths(service)
+            paths += unit_paths(service)
     yield from (("inspect_file", path) for path in dict.fromkeys(paths) if path not in recorded)
 
     for directory in claims.directories:
@@ -119,11 +118,15 @@ def _find_foreign_files(claims: Claims, installed: set[str], answer: PrintedValu
     A file that already has exactly the right content does not count, because it would not be replaced.
     """
     digests = {path: text.split()[0] for path, text in answer.pairs("file")}
-    service_by_path = {path: name for name in claims.units if name not in installed for path in places.unit_paths(name)}
+
+    # If we have not installed a service yet, our unit would override any other unit with its name.
+    service_by_path = {path: name for name in claims.units if name not in installed for path in unit_paths(name)}
     for file in claims.files:
+        # `notify` lists the services that restart when the file changes. The file counts as the first one's.
         service_by_path[file.path] = file.notify[0]
         if digests.get(file.path) == hashlib.sha256(file.content.encode()).hexdigest():
             del service_by_path[file.path]
+
     return (ForeignFile(service=service_by_path[path], path=path) for path in digests if path in service_by_path)
 
 
@@ -139,7 +142,11 @@ def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator
         listed = dict(answer.pairs(kind))[path].split("/")
         return tuple(name for name in listed if name and f"{path}/{name}" not in file_paths)
 
-    for directory in (directory for directory in claims.directories if directory.path in modes):
+    for directory in claims.directories:
+        if directory.path not in modes:
+            continue
+
+        # `data` has the names that the service itself would create there, and `others` has all other names.
         data, others = list_entries("own_names", directory.path), list_entries("other_names", directory.path)
         if data or others:
             yield ForeignDirectory(
@@ -155,13 +162,16 @@ def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator
 def _is_writable(directory: Directory, status: str) -> bool:
     """Return whether the declared owner could write to the directory. `status` looks like `drwxr-xr-x root root`."""
     mode, owner, group = status.split(" ", 2)
-    return directory.owner in ("root", owner) or mode[8] == "w" or (mode[5] == "w" and group == directory.group)
+    group_may_write, everyone_may_write = mode[5] == "w", mode[8] == "w"
+    return directory.owner in ("root", owner) or everyone_may_write or (group_may_write and group == directory.group)
 
 
 def _parse_port_holders(answer: PrintedValues) -> dict[int, list[PortHolder]]:
     holders: dict[int, list[PortHolder]] = {}
     for port, text in answer.pairs("holder"):
-        holders.setdefault(int(port), []).append(PortHolder(*[*text.split(" ", 3), ""][:4]))
+        # The last field, the process name, may be missing.
+        fields = [*text.split(" ", 3), ""][:4]
+        holders.setdefault(int(port), []).append(PortHolder(*fields))
     return holders
 
 

@@ -83,8 +83,10 @@ class _OutputParser:
 
     def handle_line(self, line: str) -> None:
         """Process one line that the host has printed."""
-        if not self._begun or self.status is not None:
-            self._begun = self._begun or line == self._begin
+        if not self._begun:
+            self._begun = line == self._begin
+        elif self.status is not None:
+            return  # Whatever follows the end marker is not from the command.
         elif line.startswith(self._end):
             self.status = int(line.removeprefix(self._end))
         elif self._is_in_errors:

@@ -27,9 +27,9 @@ def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -
     The code runs after facts/host.sh.
     """
     connections = list(ports.list_outgoing_connections(cluster, host))
-    names = [
-        peer.name for peer in (host, *(other for other, _ in connections)) if not is_named_after_foreign_address(peer)
-    ]
+    hosts = (host, *(other for other, _ in connections))
+    # Skip the hosts whose name is an address that only SSH from this machine uses.
+    names = [peer.name for peer in hosts if not is_named_after_foreign_address(peer)]
     variables = {
         "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
         "knocks": "\n".join(f"{other.address} {port.number}" for other, port in connections),

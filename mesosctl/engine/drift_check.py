@@ -101,17 +101,17 @@ class DriftCheck:
 
         findings = {host.name: self._findings[host.name].pop(position) for host in run.alive}
         hosts = [host for host in run.alive if findings[host.name].results]
-        needing = {host.name for host in hosts if self._needs_applying(findings[host.name])}
+        names_to_change = {host.name for host in hosts if self._needs_applying(findings[host.name])}
 
         # If one member of a replicated service needs the stage, include all of them. Whether one may restart depends on
-        # the state of all the others at that moment.
+        # the state of all the others at that moment. A host is a member if the run or `cluster` gives it the role.
         role = stage.quorum_role or stage.rolling_role
-        if needing and role:
-            needing |= {host.name for host in hosts if host.has(role) or cluster.host(host.name).has(role)}
+        if names_to_change and role:
+            names_to_change |= {host.name for host in hosts if host.has(role) or cluster.host(host.name).has(role)}
 
-        others = [host for host in hosts if host.name not in needing]
-        run.on_hosts(stage.name, others, lambda host: self._report_finding(host, stage.name, findings[host.name]))
-        return [host for host in hosts if host.name in needing]
+        other_hosts = [host for host in hosts if host.name not in names_to_change]
+        run.on_hosts(stage.name, other_hosts, lambda host: self._report_finding(host, stage.name, findings[host.name]))
+        return [host for host in hosts if host.name in names_to_change]
 
     def _needs_applying(self, finding: StageFinding) -> bool:
         return self._mode.write and finding.differs and not finding.error
@@ -171,7 +171,8 @@ class DriftCheck:
 
         # A real run drops the host at once, so the error goes into the first stage. A dry run reports the error in the
         # stage that it interrupted, or in the first stage if it came after all results.
-        if error and (self._mode.write or not any(finding.error for finding in findings.values())):
+        has_failed_stage = any(finding.error for finding in findings.values())
+        if error and (self._mode.write or not has_failed_stage):
             findings[first] = replace(findings[first], results=_mark_skipped(by_step[first]), error=error)
 
     def _list_steps_worth_checking(self, host: Host, start: int, cluster: Cluster) -> Iterator[int]:

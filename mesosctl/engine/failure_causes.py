@@ -113,7 +113,7 @@ def classify_failure(host: str, result: Result) -> TransportError:
     return TransportError(cause, f"{result.resource}: {message}", host=host, fix=fix)
 
 
-def make_lock_error(host: str, reason: str, named: str = "", holder: str = "") -> TransportError:
+def make_lock_error(host: str, reason: str, reported_cause: str = "", holder: str = "") -> TransportError:
     """Return the error for a host that could not be locked.
 
     If another run of mesosctl has the lock, `holder` describes that run. Otherwise the lock could not be written:
@@ -121,14 +121,14 @@ def make_lock_error(host: str, reason: str, named: str = "", holder: str = "") -
     """
     if holder:
         return LockedError(host, Holder.parse(holder))
-    cause, fix = _match_cause(reason, named) or ("locked", None)
+    cause, fix = _match_cause(reason, reported_cause) or ("locked", None)
     return TransportError(cause, reason, host=host, fix=fix)
 
 
-def _match_cause(message: str, named: str = "") -> tuple[str, str] | None:
+def _match_cause(message: str, reported_cause: str = "") -> tuple[str, str] | None:
     """Return the id and the fix of the first cause that is `reported_cause` or has a text in `message`, or None."""
     for cause, signs, fix in SIGNS:
-        if cause == named or any(sign.lower() in message.lower() for sign in signs):
+        if cause == reported_cause or any(sign.lower() in message.lower() for sign in signs):
             return cause, fix.format(command="bootstrap")
     return None
 
@@ -139,27 +139,24 @@ def adapt_fix_to_command(command: str, failure: HostFailure) -> HostFailure:
     return replace(failure, fix=fixes[failure.cause].format(command=command)) if failure.cause in fixes else failure
 
 
-def make_crash_loop_error(host: str, service: str, faults: Sequence[str]) -> TransportError:
+def make_crash_loop_error(host: str, service: str, error_lines: Sequence[str]) -> TransportError:
     """Return the error for a service that keeps exiting. It quotes the most telling of its log's `error_lines`."""
-    message = _add_reason_from_log("the service keeps exiting", faults).partition("\n")[0]
+    message = _add_reason_from_log("the service keeps exiting", error_lines).partition("\n")[0]
     result = Result(resource=f"service {service}", status=Status.FAILED, message=message, cause=KEEPS_EXITING)
     return classify_failure(host, result)
 
 
-def _add_reason_from_log(message: str, faults: Sequence[str]) -> str:
+def _add_reason_from_log(message: str, error_lines: Sequence[str]) -> str:
     """Return `message` with the most telling of a log's `error_lines` added to its first line.
 
     The other log lines follow at the end. A line that matches a known cause is preferred.
     """
-    reason_line = find_reason_line([line for line in faults if _match_cause(line)] or faults)
+    reason_line = find_reason_line([line for line in error_lines if _match_cause(line)] or error_lines)
     first_line, *other_lines = message.splitlines()
-    other_lines += [line for line in faults if line != reason_line]
-    return "\n".join(
-        (
-            f"{first_line.removesuffix(':')}: {strip_log_prefix(reason_line)}" if reason_line else first_line,
-            *other_lines,
-        )
-    )
+    other_lines += [line for line in error_lines if line != reason_line]
+    if reason_line:
+        first_line = f"{first_line.removesuffix(':')}: {strip_log_prefix(reason_line)}"
+    return "\n".join((first_line, *other_lines))
 
 
 def make_connection_lost_error(host: str) -> TransportError:

@@ -180,7 +180,7 @@ class FactsReader(PrintedValues):
         """Return the facts that the collected lines describe. Call this after the program has ended."""
         # The padding makes missing fields empty.
         os_id, version, codename, like = [*self.first("os").split("|"), "", "", "", ""][:4]
-        kernel = self.first("kernel").split()
+        kernel = self.first("kernel").split()  # host name, kernel release, architecture
         selinux = {"1": "enforcing", "0": "permissive"}.get(self.first("selinux"))
         selinux_config = self.first("selinux_config")
         family = _detect_family(os_id, like)
@@ -275,11 +275,13 @@ def _choose_package_manager(family: str, installed: list[str]) -> str:
 
     A host may have the other family's package manager too, as a mere tool.
     """
-    own = [name for name in installed if (name == "apt") is (family == "debian")]
-    return next(iter(own or installed), "")
+    wants_apt = family == "debian"
+    native = [name for name in installed if (name == "apt") == wants_apt]
+    candidates = native or installed
+    return candidates[0] if candidates else ""
 
 
-@functools.lru_cache(maxsize=64)  # hosts with the same packages share the set
+@functools.lru_cache(maxsize=64)
 def _parse_installed_packages(listing: str) -> frozenset[str]:
     """Return the names of the installed packages from words of the form `STATUS:NAME`.
 

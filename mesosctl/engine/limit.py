@@ -58,7 +58,7 @@ def parse(words: Iterable[str], cluster: DeclaredCluster, stages: Sequence[str] 
 
 def _make_unknown_name_error(name: str, cluster: DeclaredCluster, stages: Sequence[str]) -> UsageError:
     known = [*(host.name for host in cluster.hosts), *_ROLES, *stages]
-    near = difflib.get_close_matches(name, known, 1)
+    near = difflib.get_close_matches(name, known, n=1)
     hint = f"did you mean {near[0]}? " if near else ""
     kinds = "host, role or stage" if stages else "host or role"
     return UsageError(f"--limit: {name} is not a known {kinds}", fix=f"{hint}Known: {', '.join(known)}")

@@ -119,7 +119,9 @@ class ClusterLock:
         if self._lost_on:
             raise make_lock_error(host.name, f"this run has lost its lock on {self._lost_on}", LOCK_LOST)
 
-        was_held, is_first = host.name in self.held, host.name not in self.hosts
+        was_held = host.name in self.held
+        is_first_attempt = host.name not in self.hosts
+        # While the program runs, the host may or may not have our lock.
         self.hosts[host.name] = host
         self.held.discard(host.name)
 
@@ -129,7 +131,7 @@ class ClusterLock:
             if error.cause == LOCK_LOST:
                 self._lost_on = host.name
 
-            never_locked = isinstance(error, LockedError) or (is_first and error.cause in NOT_ROOT)
+            never_locked = isinstance(error, LockedError) or (is_first_attempt and error.cause in NOT_ROOT)
             still_locked = was_held and not unlock and error.cause not in CUT_OFF
             if error.cause == LOCK_LOST or never_locked:
                 del self.hosts[host.name]
@@ -154,8 +156,8 @@ class ClusterLock:
 def make_host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: int) -> Lock:
     """Return the description of the lock that a run of this process takes on each host."""
     # Runs with another state folder do not share the file lock, so they count as another control machine.
-    file = hashlib.sha256(os.fsencode(ClusterState(cluster.state_dir).lock.resolve())).hexdigest()[:8]
-    machine = f"{_compute_machine_id()}-{os.getuid()}-{file}"
+    lock_path_hash = hashlib.sha256(os.fsencode(ClusterState(cluster.state_dir).lock.resolve())).hexdigest()[:8]
+    machine = f"{_compute_machine_id()}-{os.getuid()}-{lock_path_hash}"
     return Lock(run=run_id, control_machine=machine, seconds=seconds, owner=owner(), action=action, client=os.getpid())
 
 
@@ -171,6 +173,8 @@ def is_running_here(holder: Holder) -> bool:
     """Return whether the lock's holder is another live process on this machine, under any user and state folder."""
     if not holder.client or not holder.control_machine.startswith(f"{_compute_machine_id()}-"):
         return False
+
+    # `client` is the PID of the holder's mesosctl. Signal 0 only tests whether that process exists.
     try:
         os.kill(holder.client, 0)
     except PermissionError:

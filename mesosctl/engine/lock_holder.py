@@ -95,7 +95,8 @@ def describe_locks(holders: Mapping[str, Holder]) -> str:
     ]
     working = [f"{name} is still working on {holder.work}" for name, holder in holders.items() if holder.program]
     if len(working) > 4:
-        working[3:] = [f"and {len(working) - 3} more hosts are still working"]
+        # A summary replaces at least two lines, since it takes one itself.
+        working = [*working[:3], f"and {len(working) - 3} more hosts are still working"]
     return "\n  ".join([*lines, *working])
 
 

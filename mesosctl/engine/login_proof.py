@@ -32,20 +32,25 @@ def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Se
     first: list[Host] = []
     waiting: list[Host] = []
     seen_kinds: set[object] = set()
+
     for host in hosts:
-        if (
-            _select_package_resources(resources[host.name])
-            and (facts := run.facts.get(host.name))
-            and Extra.PACKAGES.is_in(facts)
-        ):
-            # Debian's packages declare which libraries they work with, so there only a known upgrade is a risk. On the
-            # RHEL family, a package with unknown effects is one too.
-            is_at_risk = facts.packages.upgraded or (facts.family == "redhat" and facts.packages.unforeseen)
-            kind = (facts.os_id, facts.os_version, facts.packages.upgraded, facts.packages.unforeseen)
-            (waiting if is_at_risk and kind in seen_kinds else first).append(host)
-            seen_kinds.add(kind)
+        facts = run.facts.get(host.name)
+        has_packages = bool(_select_package_resources(resources[host.name]))
+        # `facts.packages` predicts the effects of the installation, and is not always gathered.
+        if not has_packages or not facts or not Extra.PACKAGES.is_in(facts):
+            first.append(host)
+            continue
+
+        # Debian's packages declare which libraries they work with, so on Debian only a known upgrade is a risk. On the
+        # RHEL family, a package with unknown effects ("unforeseen") is a risk too.
+        is_at_risk = facts.packages.upgraded or (facts.family == "redhat" and facts.packages.unforeseen)
+        kind = (facts.os_id, facts.os_version, facts.packages.upgraded, facts.packages.unforeseen)
+        if is_at_risk and kind in seen_kinds:
+            waiting.append(host)
         else:
             first.append(host)
+        seen_kinds.add(kind)
+
     return [first, waiting] if waiting else [first]
 
 
@@ -62,17 +67,21 @@ def guard_ssh_login(run: Run, host: Host, stage: str, resources: Sequence[Resour
         return
 
     _refuse_after_lost_login(run, host, packages)
-    results, ids = run.stage_report(host, stage).results, {item.id for item in packages}
+    # The wrapped code appends its results to this list.
+    results = run.stage_report(host, stage).results
+    package_ids = {item.id for item in packages}
     try:
         yield
     except TransportError as error:
         # Test the login anyway, because a failed installation may have upgraded some packages.
-        touched = any(result.resource in ids and result.status in (Status.CHANGED, Status.FAILED) for result in results)
-        if touched and any(result.status is Status.FAILED for result in results):
+        touched_packages = any(
+            result.resource in package_ids and result.status in (Status.CHANGED, Status.FAILED) for result in results
+        )
+        if touched_packages and any(result.status is Status.FAILED for result in results):
             _test_new_login(run, host, f"\nThe stage also failed: {error.what}")
         raise
 
-    if any(result.resource in ids and result.status is Status.CHANGED for result in results):
+    if any(result.resource in package_ids and result.status is Status.CHANGED for result in results):
         _test_new_login(run, host)
 
 

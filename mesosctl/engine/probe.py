@@ -32,9 +32,9 @@ def ask(
     return answers
 
 
-def ask_one(run: Run, host: Host, body: str, answer_of: Callable[[str], Kind], *, timeout: float) -> Kind:
+def ask_one(run: Run, host: Host, script: str, make_collector: Callable[[str], Kind], *, timeout: float) -> Kind:
     """Run a script on one host, and return what it printed. Raises TransportError.
 
     `make_collector` gets the nonce, and returns the object that collects the lines. It is usually `PrintedValues`.
     """
-    return run_query([body], host.name, partial(run.connection(host).run, timeout=timeout), answer_of)
+    return run_query([script], host.name, partial(run.connection(host).run, timeout=timeout), make_collector)
