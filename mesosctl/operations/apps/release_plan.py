@@ -1,8 +1,8 @@
 """Plans a release, the deployment of the apps, pods and groups in a user's files. It changes nothing.
 
 `app apply` and `app run` first work out the changes, with the help of `DesiredTree`. `complete_plan` then adds
-Marathon's "verdict" (the result of its dry run), the order in which to send the changes, and warnings. `release.py`
-carries out the plan.
+Marathon's "verdict" (the result of its dry run) and warnings. It also divides the changes into "waves", which are sent
+one after another so that dependencies come first. `release.py` carries out the plan.
 """
 
 from __future__ import annotations
@@ -33,7 +33,10 @@ _KINDS = {"app": "an app", "pod": "a pod", "group": "a group"}
 
 @frozen(kw_only=True)
 class GroupChange:
-    """A group that is new and empty, or whose dependencies change. Marathon creates all others with their apps."""
+    """A group that needs a request of its own, because it is new and empty or because its dependencies change.
+
+    Marathon creates all other groups automatically, together with their apps.
+    """
 
     id: str
     before: tuple[str, ...] | None
@@ -47,10 +50,12 @@ class ReleasePlan(AppsPlan):
     waves: tuple[tuple[SpecChange, ...], ...] = ()
     """The changes in the order in which they are sent. Each wave must be ready before the next one."""
     old_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """For each app that is not restarted, the names of the secrets of which its instances still have old values."""
+    """For each app that is not restarted, the names of the secrets whose old values its instances still use."""
     secret_undo: SecretUndo = SecretUndo()
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """For each app or pod whose restored data is waiting on agents, the hostnames of those agents."""
+    """For each app or pod, the agents (by hostname) on which it must start, because `volume restore` has put data for
+    it there.
+    """
 
     @property
     def released(self) -> list[SpecChange]:
@@ -61,8 +66,8 @@ class ReleasePlan(AppsPlan):
 class DesiredTree:
     """The definitions in the user's files, next to those that Marathon has stored (`present`).
 
-    The constructor raises UsageError if an id is defined twice, and RefusedError if an id belongs to something of
-    another kind.
+    A "member" is a single app, pod or group, at any depth of nesting. The constructor raises UsageError if an id is
+    defined twice, and RefusedError if an id is used for two of these kinds.
     """
 
     def __init__(self, marathon: MarathonClient, definitions: Sequence[Definition]) -> None:
@@ -85,8 +90,9 @@ class DesiredTree:
                 yield GroupChange(id=group.id, before=before, after=after)
 
     def _refuse_conflict(self, member: Definition) -> None:
-        """Raise RefusedError if a definition's id, or that of a group above it, belongs to something of another
-        kind.
+        """Raise RefusedError if the member's id is already used for another kind, such as an app's id for a pod.
+
+        Likewise, none of the groups above the member may have the id of an app or a pod.
         """
         id, kind = member.id, member.kind
         while id != "/":
@@ -120,8 +126,9 @@ def complete_plan(
 ) -> AnyRelease:
     """Complete a plan that has only `changes` and `groups`, by adding Marathon's verdict, the waves and the warnings.
 
-    `judged` lists the changes that Marathon is asked to check. If there is a refusal, the plan is returned early,
-    without waves.
+    `judged` lists the changes that Marathon is asked to check. `accepted` has the codes that the user gave to
+    `--accept`. If the verdict forbids the release, the plan is returned early, with the error in `refusal` and without
+    waves.
     """
     pruned = tuple(change.id for change in plan.select_changes(ChangeKind.DESTROY))
     change = Change(
@@ -137,7 +144,7 @@ def complete_plan(
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
 
-    # A new app may miss data that a restore has left for it on an agent.
+    # Check that no new app would start on another agent than the one where `volume restore` has put its data.
     trashed = TrashedData.fetch(connection, plan.released, accepted)
     verdict = structs.replace(plan.verdict, mistakes=(*plan.verdict.mistakes, *trashed.find_mistakes()))
     plan = replace(
@@ -174,8 +181,8 @@ def complete_plan(
 def _clear_unsent_consequences(verdict: Verdict, unchanged: Sequence[SpecChange]) -> Verdict:
     """Return the verdict without the consequences that it predicts for unchanged apps.
 
-    An app that matches its file is not sent. So it keeps everything, even a service port that Marathon would not
-    assign.
+    The dry run assumes that every definition is sent, and may predict, for example, that an app loses a service port.
+    But an app that matches its file is not sent, so nothing happens to it.
     """
     ids = {change.id for change in unchanged}
     consequences = tuple(
@@ -224,6 +231,7 @@ def _split_into_waves(
     Marathon orders dependencies only within one deployment, and each pod gets a deployment of its own. So only a
     dependency that involves a pod needs a new wave. `groups` has the dependencies of each group, by id.
     """
+    # Each edge is (id, the id that it depends on, whether either of the two is a pod).
     edges: list[tuple[str, str, bool]] = []
     for change in changes:
         for target in _list_dependencies(change, groups):
@@ -234,7 +242,8 @@ def _split_into_waves(
 
     wave = {change.id: 0 for change in changes}
     if any(has_pod for _, _, has_pod in edges):
-        # The number of rounds is fixed, so this ends even with cyclic dependencies, which Marathon refuses.
+        # Move each change to the wave of its dependency, or to the next wave if a pod is involved. The number of rounds
+        # is fixed, so this ends even with cyclic dependencies, which Marathon refuses.
         for _ in changes:
             for id, needed_id, has_pod in edges:
                 wave[id] = max(wave[id], wave[needed_id] + 1 if has_pod else wave[needed_id])

@@ -74,8 +74,9 @@ class ReleaseRequests:
     def prepare(self) -> None:
         """Do what must precede the deployments.
 
-        This sets the dependencies of groups, and creates new apps and pods that have volumes with zero instances. Where
-        data from `volume restore` are waiting for an app, it reserves the app's volumes on those agents.
+        This sets the dependencies of groups. New apps and pods that have volumes are created, but with zero instances.
+        If `volume restore` has put data for an app on some agents (`plan.places`), the app's volumes are reserved on
+        those agents.
         """
         for group in self._plan.groups:
             self._marathon.set_dependencies(group.id, group.after, force=self._force)
@@ -92,9 +93,7 @@ class ReleaseRequests:
                 trashed_data.reserve_volumes(self._marathon, change, hostnames)
 
     def send(self, changes: Sequence[SpecChange]) -> Iterator[Sent]:
-        """Start the deployments of one wave, one for all its apps and one for each pod, and yield each when it is
-        sent.
-        """
+        """Start the deployments of one wave: one for all its apps, and one for each pod. Yield each once it is sent."""
         if apps := [change for change in changes if not specs.is_pod(change.after)]:
             self.sent.append((self._send_apps(apps), apps))
             yield self.sent[-1]
@@ -134,8 +133,8 @@ class ReleaseRequests:
         for group in reversed(self._groups):
             if group.after != (group.before or ()):
                 with suppress(NotFound):
-                    # This raises NotFound if the group no longer exists, so that the next request does not create it
-                    # again.
+                    # This lookup raises NotFound if the group no longer exists. Setting its dependencies would create
+                    # it again.
                     self._marathon.group(group.id)
                     self._marathon.set_dependencies(group.id, group.before or ())
 
@@ -175,9 +174,10 @@ class ReleaseRequests:
         return True
 
     def _undo_change(self, change: SpecChange, deployment: Deployment) -> RollbackResult:
-        """Undo the change to one app or pod with a request of its own, and return what became of it.
+        """Undo the change to one app or pod with a request of its own, and return the result.
 
-        If someone else has changed or destroyed it since `deployment`, it is left alone, and the result is SUPERSEDED.
+        If someone else has changed or destroyed the app or pod since `deployment`, it is left alone, and the result is
+        SUPERSEDED.
         """
         result = _choose_rollback_result(change)
         try:
@@ -186,9 +186,10 @@ class ReleaseRequests:
             return result if result is RollbackResult.DESTROYED else RollbackResult.SUPERSEDED
 
         earlier = specs.definition_of(change.before) if change.before else specs.suspend_for_rollback(change.after)
+        # If the release has added or enlarged volumes, keep them as they are now.
         earlier = add_kept_volumes(self._marathon, earlier, present)
 
-        # Do not overwrite a later change. It may also be our own, from an earlier attempt at this rollback.
+        # Do not overwrite a later change. That change may be our own, from an earlier attempt at this rollback.
         has_other_version = present.get("version") != deployment.version
         if has_other_version and list_differences(change.after, present, whole=True):
             is_back = result is not RollbackResult.DESTROYED and _is_rolled_back(present, earlier)
@@ -224,7 +225,11 @@ def _is_rolled_back(present: Spec, earlier: Spec) -> bool:
 
 
 def _choose_rollback_result(change: SpecChange) -> RollbackResult:
-    """Return what a rollback should do with an app or pod, so that it never gives up persistent volumes."""
+    """Return what a rollback should do with an app or pod, so that it never gives up persistent volumes.
+
+    A new one is SUSPENDED if it has volumes, and otherwise DESTROYED. An existing one is KEPT as it is if the release
+    gave it its first volumes. Otherwise its previous definition is RESTORED.
+    """
     has_volumes = specs.has_volumes(change.after)
     if change.kind is ChangeKind.CREATE:
         return RollbackResult.SUSPENDED if has_volumes else RollbackResult.DESTROYED

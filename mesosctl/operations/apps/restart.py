@@ -45,7 +45,10 @@ class RestartPlan(AppsPlan):
     secret_undo: SecretUndo = SecretUndo()
     """The secrets that have changed since the running instances started."""
     known_unserved: tuple[str, ...] = ()
-    """The app's id if one of its URLs was not served even before the restart. That does not count as a failure."""
+    """A tuple with the app's id, if one of its URLs was not served even before the restart, and otherwise empty.
+
+    An unserved URL then does not count as a failure of the restart.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -67,15 +70,14 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
         )
 
         if target.kind == "pod":
+            # A pod is restarted by storing its definition with a changed label.
             requests = Change(pods=(specs.stamp_pod_for_restart(target.spec),), force=self.force)
         else:
             requests = Change(restarts=(target.id,), force=self.force)
         return add_verdict(plan, connection, requests, command="app restart")
 
     def apply(self, plan: RestartPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
-        """Restart the app or pod, and wait until its new instances work. If they fail, roll back and raise the
-        error.
-        """
+        """Restart the app or pod, and wait until its new instances work. If they fail, roll back and raise."""
         (change,) = plan.changes
         tracker = DeploymentTracker(connection, emit, self.options, known_unserved=plan.known_unserved)
         tracker.ports.record_open_ports([change.id])
@@ -98,9 +100,9 @@ def _roll_back_restart(
 ) -> MesosctlError:
     """Undo a failed restart as far as possible, and return the error with which the command should exit.
 
-    Changed secrets get their previous values only if a new instance has run, since they cannot be the cause otherwise.
-    The deployment is then cancelled, or the app is restarted again. The error reports both `cause` and the result of
-    the rollback.
+    Changed secrets get their previous values only if a new instance has run. Otherwise no program has seen the new
+    values, so they cannot be the cause. The deployment is then cancelled, or the app is restarted again. The error
+    reports both `cause` and the result of the rollback.
     """
     (change,), connection = plan.changes, tracker.connection
     secrets: tuple[SecretRollback, ...] = ()

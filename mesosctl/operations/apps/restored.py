@@ -57,7 +57,7 @@ def await_tasks(
             apps = fetch_app_states(marathon, expected)
             running_now = sum(min(expected[id], _count_running_tasks(app)) for id, app in apps.items())
 
-            # Missing tasks are excused if they can only wait for a drained agent.
+            # Do not wait for missing tasks that were on a drained agent and fit on no other.
             excused: dict[str, int] = {}
             incomplete_apps = []
             for id, app in apps.items():
@@ -97,7 +97,8 @@ def _is_declined(app: AppState) -> bool:
 def _has_no_place(app: AppState) -> bool:
     """Return whether no agent can run the app's missing tasks.
 
-    Either Marathon declines the offers, or it gets none at all, as happens when all agents are drained.
+    Either Marathon declines the offers, or it gets none at all, as happens when all agents are drained. An app that is
+    only backing off after failures (`delay`) does not count.
     """
     return _is_declined(app) or bool(app.waiting and not app.waiting.offers and not app.waiting.delay)
 

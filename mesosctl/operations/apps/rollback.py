@@ -49,7 +49,7 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
 
     name: str
     to: str | None = None
-    """The version to return to, or a part of its name. The default is the previous version."""
+    """The version to return to, or a part of its timestamp. The default is the previous version."""
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
@@ -87,14 +87,13 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         )
 
         requests = make_change([change.after], force=plan.force)
-        # The earlier version does not mount a volume that was added later. That is not the user's mistake.
+        # The earlier version does not know a volume that was added later, and Marathon would report that as a mistake.
+        # It is not the user's mistake, so accept it.
         accepted = (*self.accepted, Code.UNKNOWN_VOLUME) if kept_volume_warnings else self.accepted
         return add_verdict(plan, connection, requests, command="app rollback", accepted=accepted)
 
     def apply(self, plan: AppRollbackPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
-        """Send the rollback and wait until the earlier version works. Raises MesosctlError if that version fails
-        too.
-        """
+        """Send the rollback, and wait until the earlier version works. Raise MesosctlError if it fails too."""
         if not plan.pending:
             return ()
 

@@ -66,8 +66,9 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
     def plan(self, connection: ClusterConnection) -> ReleasePlan:
         """Compare the definitions with what Marathon has, and plan to create what is missing.
 
-        The plan contains a refusal if something already exists with a different definition.
+        If something already exists with a different definition, the plan's `refusal` has the error that forbids it.
         """
+        # `tree.specs` has the user's apps and pods by id, and `tree.present` has everything that Marathon has stored.
         tree = DesiredTree(connection.marathon, self.definitions)
         changes = {
             id: _compare_with_existing(tree.present[id], member) if id in tree.present else plan_creation(member)
@@ -86,8 +87,8 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
             plan, tree, connection, command="app run", force=self.force, accepted=self.accepted, judged=created
         )
 
-        # Marathon was not asked about definitions that already match, so add the warnings about their ineffective
-        # fields.
+        # Marathon's dry run covered only the new definitions. For those that already match, add the warnings about
+        # fields that Marathon ignores.
         matching = [change.after for change in plan.select_changes(ChangeKind.NONE)]
         return replace(plan, verdict=add_lost_field_warnings(matching, plan.verdict))
 
@@ -127,8 +128,8 @@ def _make_refusal(
 
 def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition) -> Iterator[str]:
     """Yield a line for each difference between a definition and the apps, pods or groups that already exist."""
-    # A missing app in an existing group is a conflict, except in the root group, which always exists. A missing pod
-    # never is, because Marathon creates pods one by one.
+    # An app that is missing from an existing group is a conflict, except in the root group, which always exists. A
+    # missing pod is never a conflict: pods are created one by one, so an interrupted run may have left some out.
     must_be_complete = definition.id != "/" and definition.id in tree.present
     groups = {group.id: group for group in tree.find_group_changes()}
 

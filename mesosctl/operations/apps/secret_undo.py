@@ -1,10 +1,10 @@
-"""Rolls back a changed secret when it is the likely cause of a failed release of apps or pods.
+"""Rolls back a changed secret when it is the likely cause of a failed release (a deployment of apps or pods).
 
 An app's definition refers to its secrets only by name. Returning to the previous definition is therefore not enough:
 every task that starts later would still get the value that has just failed.
 
 On the other hand, the previous value may have been revoked or leaked. So callers restore it only if the new value was
-the release's only change, as in `app restart`, and a task has run with it.
+the release's only change, as in `app restart`, and a task has run with the new value.
 """
 
 from __future__ import annotations
@@ -102,6 +102,7 @@ class SecretUndo:
     def _roll_back(self, client: SecretClient, secret: SecretStatus) -> SecretRollback:
         """Restore one secret, unless an app outside the release uses its new value or someone else has changed it."""
         apps = _list_users_of_previous_value(secret, self.ids)
+        # `up_to_date` lists the apps and pods that run with the current value.
         if others := tuple(id for id in secret.up_to_date if id not in self.ids):
             return SecretRollback(name=secret.name, fate=SecretFate.SHARED, apps=apps, others=others)
 

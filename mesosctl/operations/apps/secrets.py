@@ -37,7 +37,10 @@ class StoredSecret:
 
 @frozen(kw_only=True)
 class SetSecret(MarathonOperation[SetSecretPlan, Never, StoredSecret]):
-    """The operation that creates a secret or gives it a new value."""
+    """The operation that creates a secret or gives it a new value.
+
+    Without `force`, it refuses to overwrite a secret that Marathon cannot decrypt (`SecretStatus.problem`).
+    """
 
     name: str
     value: Callable[[], bytes]

@@ -52,12 +52,12 @@ class WaitOptions:
 class DeploymentTracker:
     """Follows the deployments of one command, and collects a report for each of its apps and pods.
 
-    The optional arguments refine the judgement and the reports:
+    The optional arguments refine the checks and the reports:
 
-    - `known_unserved`: the apps with a URL that is known not to be served, which is therefore not a failure.
+    - `known_unserved`: the apps with a URL that is already known not to be served. That URL does not fail a release.
     - `asked_for_none`: the apps that are meant to have zero instances, and need no hint that they are suspended.
-    - `lost_fields`: findings about fields of the definitions that have no effect.
-    - `risks`: warnings from the plan that are repeated in the final report.
+    - `lost_fields`: warnings about fields of the definitions that Marathon ignores or drops.
+    - `risks`: warnings from the plan about possible loss of data, which are repeated in the final report.
     """
 
     def __init__(
@@ -258,7 +258,11 @@ class DeploymentTracker:
         return title
 
     def _advise_after_interrupt(self, deployment: Deployment, cancellable: Sequence[str]) -> None:
-        """Tell the user after Ctrl-C that the deployment continues, and how to cancel it."""
+        """Tell the user after Ctrl-C that the deployment continues, and how to cancel it.
+
+        `cancellable` has the ids of its apps, any one of which identifies the deployment. If it is empty, no command is
+        suggested.
+        """
         undo = f"; to roll it back: {self.connection.format_command(f'cancel {cancellable[0]}')}" if cancellable else ""
         self.emit(Advice(text=f"the deployment {deployment.id} continues{undo}"))
 

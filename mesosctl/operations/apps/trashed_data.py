@@ -1,8 +1,9 @@
 """Makes sure that a new app or pod starts on the agents where `volume restore` has left data for it.
 
-When a persistent volume is destroyed, its agent moves the data to a trash. `volume restore` puts a "claim" on such an
-entry: the app's next volume on that disk will start with the entry's data. Until then, the data are "waiting". The plan
-of a release uses this module to find waiting data, and to warn about entries that nobody has restored.
+When a persistent volume is destroyed, its agent moves the data to a trash, where they become an "entry". `volume
+restore` puts a "claim" on an entry: the app's next volume on that disk will start with the entry's data. Until then,
+the data are "waiting". When a release (a deployment of the user's files) is planned, this module finds waiting data,
+and warns about entries that nobody has restored.
 
 Marathon does not know where data are waiting. So the app is created with zero instances, and its volumes are reserved
 on those agents before it is scaled up. A placement constraint would have the same effect, but would also keep the
@@ -32,11 +33,12 @@ from mesosctl.tasks.common import agent_hostname
 from mesosctl.transport import server_time
 
 WAITING_DATA = "waiting-data"
-"""The code of the findings in this module. The user can override them with `--accept waiting-data`."""
+"""The code of the problems (`Finding`) that this module reports. `--accept waiting-data` overrides them."""
 RESERVE_SECONDS = 45.0
 """How long an agent may take to create the volumes.
 
-Marathon holds the new instance stopped meanwhile. That hold has a lease which is not renewed, so this must be shorter.
+Meanwhile, a "hold" in Marathon keeps the new instance stopped. The hold has a lease that is not renewed, so this time
+must be shorter than the lease.
 """
 _REASON = "the return of restored data"
 """The reason under which Marathon holds a new instance stopped until its volumes exist."""
@@ -49,7 +51,7 @@ class TrashedData:
     created: Sequence[SpecChange] = ()
     """The new apps and pods that have persistent volumes."""
     entries: Sequence[StoredVolume] = ()
-    """The entries in the trash of all agents."""
+    """The entries in the trash of all agents. The attribute `entry` of each is its id."""
     hostnames: Mapping[str, str] = field(default_factory=dict)
     """The hostname under which each agent registers with the master, by the host's name in the inventory."""
     resumed: Sequence[SpecChange] = ()
@@ -57,7 +59,7 @@ class TrashedData:
     volumes.
     """
     can_place: bool = True
-    """Whether volumes are reserved where data are waiting.
+    """Whether the release will reserve volumes on the agents where data are waiting.
 
     False if Marathon cannot create volumes on a given agent, or if the user has accepted `waiting-data`.
     """
@@ -155,9 +157,7 @@ class TrashedData:
         return allowed_hostnames(change.after, self._list_agents_with_data(change))
 
     def _may_miss_data(self, change: SpecChange) -> bool:
-        """Return whether data are waiting for the app, and its constraints also allow an agent that has none of
-        them.
-        """
+        """Return whether data are waiting for the app, but its constraints let it start on an agent without them."""
         with_data = set(self._list_agents_with_data(change))
         return bool(with_data and set(allowed_hostnames(change.after, self.hostnames.values())) - with_data)
 
@@ -165,10 +165,13 @@ class TrashedData:
 def reserve_volumes(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[str]) -> None:
     """Give a suspended app or pod a stopped instance with volumes on each of these agents.
 
-    Agents that already have one are skipped, and no more instances are added than the app needs. The agents move the
-    waiting data into the new volumes. Raises MesosctlError.
+    Agents that already have an instance are skipped, and no more instances are added than the app needs. The agents
+    move the waiting data into the new volumes. Raises MesosctlError.
     """
+    # A "resident" is an instance with persistent volumes. Its `site` is where the volumes are, or None until they
+    # exist.
     residents = Residents(marathon, RESERVE_SECONDS)
+
     # Release any holds that an interrupted release has left behind.
     for resident in residents.list():
         if (resident.app, resident.held_for) == (change.id, _REASON):
@@ -204,10 +207,11 @@ def _reserve_on_agent(residents: Residents, id: str, hostname: str) -> None:
 def _find_volume_name_mismatches(change: SpecChange, waiting: Sequence[StoredVolume]) -> Iterator[Finding]:
     """Yield a finding for each restored entry that is waiting for a volume name which the definition does not have.
 
-    This can happen when a volume was moved to another path. It kept its original name, but the definition's file now
-    yields a different one.
+    This can happen when a volume was moved to another path. The volume kept its original name, but the name that is
+    derived from the user's file is now a different one.
     """
     for entry in waiting:
+        # A claim has the form `APP#NAME#`, like the beginning of Marathon's persistence ids.
         name = entry.claim.removeprefix(id_prefix(change.id)).rpartition("#")[0]
         names = list_volume_names(change.after)
         if names and name not in names:

@@ -45,12 +45,11 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
     """The codes of the probable mistakes that the user has accepted with `--accept`."""
 
     def plan(self, connection: ClusterConnection) -> UpdatePlan:
-        """Compute the definition to send, compare it with the present one, and ask Marathon whether it would accept
-        it.
-        """
+        """Compute the definition to send, compare it with the stored one, and have Marathon check it in a dry run."""
         file = self._get_file_argument()
         present = find(connection, self.name).spec
         desired = collect_changed_fields(present, file, list(filter(is_assignment, self.arguments)))
+        # The key `containers` marks a definition as a pod, whose instance count is in a different field than an app's.
         desired_as_spec = {"containers": [], **desired} if specs.is_pod(present) else desired
         asks_for_none = specs.stated_instances(desired_as_spec) == 0
 
@@ -97,8 +96,9 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         return tracker.outcome
 
     def _get_file_argument(self) -> str | None:
-        """Return the file among the arguments, or None. Raises UsageError for several, or for `--replace` without
-        one.
+        """Return the file among the arguments, or None.
+
+        Raise UsageError if there are several files, or if `--replace` is given without a file.
         """
         files = [argument for argument in self.arguments if not is_assignment(argument)]
         if len(files) > 1:
