@@ -240,16 +240,16 @@ def _split_into_waves(
                     has_pod = specs.is_pod(change.after) or specs.is_pod(needed.after)
                     edges.append((change.id, needed.id, has_pod))
 
-    wave = {change.id: 0 for change in changes}
+    wave_by_id = {change.id: 0 for change in changes}
     if any(has_pod for _, _, has_pod in edges):
         # Move each change to the wave of its dependency, or to the next wave if a pod is involved. The number of rounds
         # is fixed, so this ends even with cyclic dependencies, which Marathon refuses.
         for _ in changes:
             for id, needed_id, has_pod in edges:
-                wave[id] = max(wave[id], wave[needed_id] + 1 if has_pod else wave[needed_id])
+                wave_by_id[id] = max(wave_by_id[id], wave_by_id[needed_id] + 1 if has_pod else wave_by_id[needed_id])
 
-    numbers = sorted(set(wave.values()))
-    return tuple(tuple(change for change in changes if wave[change.id] == number) for number in numbers)
+    numbers = sorted(set(wave_by_id.values()))
+    return tuple(tuple(change for change in changes if wave_by_id[change.id] == number) for number in numbers)
 
 
 def _list_dependencies(change: SpecChange, groups: Mapping[str, Sequence[str]]) -> list[str]:

@@ -124,7 +124,8 @@ class ReleaseRequests:
                 continue
             if change.id in self._with_data:
                 self.results[change.id] = RollbackResult.SUSPENDED
-            else:  # it never had an instance, nor a volume
+            else:
+                # It never had an instance or a volume, so nothing is lost.
                 with suppress(NotFound):
                     self.undoing.append(specs.destroy(self._marathon, change.after, force=True))
                 self.results[change.id] = RollbackResult.DESTROYED
@@ -160,10 +161,12 @@ class ReleaseRequests:
         Returns False if the deployment has already finished, or if cancelling it would give up persistent volumes.
         """
         results = {change.id: _choose_rollback_result(change) for change in changes}
-        new_with_volumes = (
+        # Cancelling destroys what the deployment itself has created, and takes away volumes that it has added.
+        created_with_volumes = (
             id for id in results if results[id] is RollbackResult.SUSPENDED and id not in self._prepared
         )
-        if RollbackResult.KEPT in results.values() or any(new_with_volumes):
+        if RollbackResult.KEPT in results.values() or any(created_with_volumes):
+            return False
             return False
 
         try:
@@ -192,8 +195,8 @@ class ReleaseRequests:
         # Do not overwrite a later change. That change may be our own, from an earlier attempt at this rollback.
         has_other_version = present.get("version") != deployment.version
         if has_other_version and list_differences(change.after, present, whole=True):
-            is_back = result is not RollbackResult.DESTROYED and _is_rolled_back(present, earlier)
-            return result if is_back else RollbackResult.SUPERSEDED
+            is_already_undone = result is not RollbackResult.DESTROYED and _is_rolled_back(present, earlier)
+            return result if is_already_undone else RollbackResult.SUPERSEDED
 
         if result is RollbackResult.DESTROYED:
             self.undoing.append(specs.destroy(self._marathon, present, force=True))

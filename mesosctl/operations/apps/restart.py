@@ -71,10 +71,10 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
 
         if target.kind == "pod":
             # A pod is restarted by storing its definition with a changed label.
-            requests = Change(pods=(specs.stamp_pod_for_restart(target.spec),), force=self.force)
+            request = Change(pods=(specs.stamp_pod_for_restart(target.spec),), force=self.force)
         else:
-            requests = Change(restarts=(target.id,), force=self.force)
-        return add_verdict(plan, connection, requests, command="app restart")
+            request = Change(restarts=(target.id,), force=self.force)
+        return add_verdict(plan, connection, request, command="app restart")
 
     def apply(self, plan: RestartPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Restart the app or pod, and wait until its new instances work. If they fail, roll back and raise."""
@@ -112,19 +112,19 @@ def _roll_back_restart(
         else:
             secrets = plan.secret_undo.report_as_kept()
 
-        undoing = retry_while_unavailable(lambda: _cancel_or_restart(connection.marathon, change, restart, secrets))
-        tracker.emit(RollbackBegan(results={change.id: RollbackResult.RESTORED} if undoing else {}, secrets=secrets))
-        if undoing:
+        rollback = retry_while_unavailable(lambda: _cancel_or_restart(connection.marathon, change, restart, secrets))
+        tracker.emit(RollbackBegan(results={change.id: RollbackResult.RESTORED} if rollback else {}, secrets=secrets))
+        if rollback:
             # If secrets have changed, the instances must also keep running for a while. That shows that the crashes
             # have stopped.
             goal = WaitGoal(steady=tracker.options.stable if secrets else 0.0)
             judgement = tracker.make_lenient_judgement({change.id: change.before})
-            tracker.watch([change.id], [undoing], f"roll back {change.id}", goal, judgement=judgement)
+            tracker.watch([change.id], [rollback], f"roll back {change.id}", goal, judgement=judgement)
     except MesosctlError as error:
         tracker.emit(RollbackEnded(is_complete=False))
         return make_failed_rollback_error(connection, cause, error, [secret.text for secret in secrets])
 
-    if undoing:
+    if rollback:
         is_complete = all(secret.fate in (SecretFate.RESTORED, SecretFate.KEPT) for secret in secrets)
         tracker.emit(RollbackEnded(is_complete=is_complete, reports=tracker.make_rollback_reports()))
         result = f"{change.id} is rolled back: {tracker.last.apps[change.id].summary}"
@@ -141,6 +141,7 @@ def _has_new_instance_run(app: AppState | None) -> bool:
     """
     if app is None or app.diagnosis is None:
         return False
+    # The cause "launch" means that the task failed before its program started.
     failing = app.diagnosis.failing
     has_crashed = bool(failing and failing.current) and app.diagnosis.cause != "launch"
     return has_crashed or app.diagnosis.instances.running > 0

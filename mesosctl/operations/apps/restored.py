@@ -48,7 +48,8 @@ def await_tasks(
     Raises MesosctlError if tasks are still missing after `APPS_SECONDS`, or sooner if no offer suits them.
     """
     drained = drained or {}
-    total, running = sum(expected.values()), -1
+    total = sum(expected.values())
+    running = -1  # so that the first poll always reports progress
     started_at = changed_at = clock()
     incomplete_apps: list[AppState] = []
 
@@ -73,14 +74,17 @@ def await_tasks(
                 running, changed_at = running_now, clock()
                 tell(f"{running} of {plural(total, 'task')} running" if total else "no tasks to wait for")
 
-            if running + sum(excused.values()) == total and clock() - changed_at >= SETTLED_SECONDS:
+            is_complete = running + sum(excused.values()) == total
+            if is_complete and clock() - changed_at >= SETTLED_SECONDS:
                 for id in excused:
                     for host in sorted(set(drained[id])):
                         tell(f"{id} waits for {host}, which is drained. To start it: mesosctl undrain {host}")
                 return
 
         is_declined = bool(incomplete_apps) and all(map(_is_declined, incomplete_apps))
-        if clock() - started_at > APPS_SECONDS or (is_declined and clock() - changed_at > DECLINED_SECONDS):
+        has_timed_out = clock() - started_at > APPS_SECONDS
+        if has_timed_out or (is_declined and clock() - changed_at > DECLINED_SECONDS):
+            # Explain the first few apps. `waiting` says why an app's tasks have not been launched.
             lines = [f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in incomplete_apps[:SHOWN]]
             raise MesosctlError(
                 "\n".join([f"everything is restored, but only {max(running, 0)} of {total} tasks are running", *lines]),

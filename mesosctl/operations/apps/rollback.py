@@ -70,27 +70,30 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         if change.kind is ChangeKind.NONE:
             return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept_volume_warnings)
 
-        # A running deployment of only this app is replaced even without --force, because it is what the rollback
-        # undoes.
+        # A running deployment of only this app is replaced even without --force, because that deployment is what the
+        # rollback undoes.
         running = deployments.list_in_progress(connection.marathon, [change.id])
         own_deployment = next((deployment for deployment in running if deployment.affected == (change.id,)), None)
+        deployment_to_cancel = None
+        if own_deployment and _is_undone_by_cancelling(own_deployment, history, change, version):
+            deployment_to_cancel = own_deployment.id
+
+        warnings = kept_volume_warnings
+        if version in history.failed:
+            warnings = ("that version has had failures; see its history", *warnings)
         plan = AppRollbackPlan(
             changes=(change,),
             version=version,
-            cancels=own_deployment.id
-            if own_deployment and _is_undone_by_cancelling(own_deployment, history, change, version)
-            else None,
+            cancels=deployment_to_cancel,
             force=self.force or own_deployment is not None,
-            warnings=("that version has had failures; see its history", *kept_volume_warnings)
-            if version in history.failed
-            else kept_volume_warnings,
+            warnings=warnings,
         )
 
-        requests = make_change([change.after], force=plan.force)
+        request = make_change([change.after], force=plan.force)
         # The earlier version does not know a volume that was added later, and Marathon would report that as a mistake.
         # It is not the user's mistake, so accept it.
         accepted = (*self.accepted, Code.UNKNOWN_VOLUME) if kept_volume_warnings else self.accepted
-        return add_verdict(plan, connection, requests, command="app rollback", accepted=accepted)
+        return add_verdict(plan, connection, request, command="app rollback", accepted=accepted)
 
     def apply(self, plan: AppRollbackPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Send the rollback, and wait until the earlier version works. Raise MesosctlError if it fails too."""
@@ -120,7 +123,8 @@ def _is_undone_by_cancelling(own: DeploymentAnswer, history: VersionHistory, cha
     deployment created nothing, and that the number of instances stays the same.
     """
     keeps_instances = specs.instances_of(history.fetch_definition(version)) == specs.instances_of(change.before)
-    return history.names[:2] == [own.version, version] and not own.created and keeps_instances
+    latest_two_versions = history.names[:2]
+    return latest_two_versions == [own.version, version] and not own.created and keeps_instances
 
 
 def _send_rollback(marathon: MarathonClient, plan: AppRollbackPlan) -> Deployment:
@@ -185,11 +189,11 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
         restored = [change.id for change in plan.select_changes(ChangeKind.ROLLBACK)]
         destroyed = [change.id for change in plan.select_changes(ChangeKind.DESTROY)]
         tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=restored)
-        undoing = connection.marathon.cancel(plan.deployment)
+        rollback = connection.marathon.cancel(plan.deployment)
         if restored:
-            tracker.follow(restored, undoing, f"roll back {', '.join(restored)}", Reached.ROLLED_BACK)
+            tracker.follow(restored, rollback, f"roll back {', '.join(restored)}", Reached.ROLLED_BACK)
         if destroyed:
-            tracker.follow(destroyed, undoing, f"destroy {', '.join(destroyed)}", Reached.DESTROYED)
+            tracker.follow(destroyed, rollback, f"destroy {', '.join(destroyed)}", Reached.DESTROYED)
         return tracker.outcome
 
     def _predict_effect(self, deployment: DeploymentAnswer, id: str) -> ChangeKind:

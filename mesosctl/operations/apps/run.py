@@ -34,13 +34,16 @@ def read_definitions_to_run(
 
     `--id`, `--instances` and `--port` are applied to the result. Raises UsageError if the options do not fit together.
     """
-    if bool(files) == bool(cmd or image):
+    has_exactly_one_source = bool(files) != bool(cmd or image)
+    if not has_exactly_one_source:
         raise UsageError("pass either files, or --cmd or --image", fix="see: mesosctl example")
     if port and not image:
         fix = "add portMappings to the definition" if files else "let the command listen on $PORT0, which is free"
         raise UsageError("--port works only with --image", fix=fix)
 
-    definitions = [definition for file in files for definition in read(file)] or [define_command_app(cmd, image)]
+    definitions = [definition for file in files for definition in read(file)]
+    if not definitions:
+        definitions = [define_command_app(cmd, image)]
     if len(definitions) > 1 and (id is not None or instances is not None):
         raise UsageError("--id and --instances work with a single app, but there are several")
 
@@ -48,7 +51,9 @@ def read_definitions_to_run(
     if instances is not None and first.is_group:
         raise UsageError("--instances works with an app, but this is a group")
     body = with_port(first.body, port) if port else first.body
-    return [replace(first, body=body if instances is None else specs.with_instances(body, instances)), *others]
+    if instances is not None:
+        body = specs.with_instances(body, instances)
+    return [replace(first, body=body), *others]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -78,6 +83,7 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         refusals = (_make_refusal(connection, tree, changes, definition) for definition in self.definitions)
         plan = ReleasePlan(
             changes=tuple(changes.values()),
+            # Only new groups are sent. They are the ones without a `before`.
             groups=tuple(group for group in tree.find_group_changes() if group.before is None),
             refusal=next(filter(None, refusals), None),
         )
@@ -121,9 +127,9 @@ def _make_refusal(
     if not lines:
         return None
     source = _ARGUMENTS.get(definition.source, definition.source)
-    words = f"apply {source}" if definition.is_group else f"update {definition.id} {source}"
+    arguments = f"apply {source}" if definition.is_group else f"update {definition.id} {source}"
     what = "\n  ".join([f"{definition.id} already exists with a different definition:", *lines])
-    return RefusedError(what, fix=f"change it: {connection.format_command(words)}")
+    return RefusedError(what, fix=f"change it: {connection.format_command(arguments)}")
 
 
 def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition) -> Iterator[str]:
@@ -144,9 +150,10 @@ def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], defin
             if must_be_complete and not member.is_pod:
                 yield f"there is no app {member.id}"
         else:
-            owner = f"{member.id} " if definition.is_group else ""
-            for field in list_differences(member.body, changes[member.id].before):
-                now, desired = format_contrast(
-                    mask_secrets(field.now, field.now), mask_secrets(field.wanted, field.now)
-                )
-                yield f"{owner}{field.field}: {now} → {desired}"
+            prefix = f"{member.id} " if definition.is_group else ""
+            for difference in list_differences(member.body, changes[member.id].before):
+                # The second argument is the stored value, with which a hidden secret is compared to mark it as changed.
+                masked_now = mask_secrets(difference.now, difference.now)
+                masked_desired = mask_secrets(difference.wanted, difference.now)
+                now, desired = format_contrast(masked_now, masked_desired)
+                yield f"{prefix}{difference.field}: {now} → {desired}"

@@ -130,10 +130,9 @@ class DeploymentTracker:
         if not self.options.wait:
             return
 
+        stable_seconds = self.options.stable if starts_new_code else 0.0
         try:
-            self.await_working_release(
-                {ids[0]: definition}, [deployment], title, steady=self.options.stable if starts_new_code else 0.0
-            )
+            self.await_working_release({definition["id"]: definition}, [deployment], title, steady=stable_seconds)
         except KeyboardInterrupt:
             self._advise_after_interrupt(deployment, ids)
             raise
@@ -157,6 +156,7 @@ class DeploymentTracker:
             goal = WaitGoal(steady=steady, unserved=judgement.list_blocking_urls, awaited_ports=self.ports.list_awaited)
             self.watch(list(definitions), deployments, title, goal, judgement=judgement)
         except DeploymentReplaced:
+            # Someone else's deployment has replaced ours, so there is no failure to explain.
             raise
         except DeploymentError as error:
             self._explain_failure(error)
@@ -269,6 +269,7 @@ class DeploymentTracker:
     def _explain_failure(self, error: DeploymentError) -> None:
         """Emit why a release has failed, and the output of the tasks that may show the cause."""
         if not isinstance(error, ReleaseFailed):
+            # The error, such as a timeout, does not name an app. So show the crashes of all apps.
             self.emit(ReleaseHasFailed(text=error.what))
             self._emit_crash_output()
             return

@@ -109,21 +109,24 @@ class TrashedData:
 
         Either it has no volume of the right name, or it may start on another agent and that cannot be prevented here.
         """
-        places = self.choose_agents()
+        placed_ids = self.choose_agents().keys()
         for change in self.created:
             waiting = self._find_claimed_entries(change.id)
             yield from _find_volume_name_mismatches(change, waiting)
-            if self._may_miss_data(change) and change.id not in places:
+
+            if self._may_miss_data(change) and change.id not in placed_ids:
                 entries = ", ".join(f"{entry.entry} on {entry.host}" for entry in waiting)
+                if self._list_allowed_agents_with_data(change):
+                    fix = _suggest_temporary_constraint(self._list_agents_with_data(change))
+                else:
+                    fix = f"change its constraints, which exclude {', '.join(self._list_agents_with_data(change))}"
                 yield Finding(
                     code=WAITING_DATA,
                     id=change.id,
                     field="/",
                     message=f"restored data are waiting for it ({entries}), but it may start on another agent, "
                     "with an empty volume",
-                    fix=_suggest_temporary_constraint(self._list_agents_with_data(change))
-                    if self._list_allowed_agents_with_data(change)
-                    else f"change its constraints, which exclude {', '.join(self._list_agents_with_data(change))}",
+                    fix=fix,
                 )
 
     def describe_unrestored(self, suggest: Callable[[str, str], str]) -> Iterator[str]:
@@ -159,7 +162,10 @@ class TrashedData:
     def _may_miss_data(self, change: SpecChange) -> bool:
         """Return whether data are waiting for the app, but its constraints let it start on an agent without them."""
         with_data = set(self._list_agents_with_data(change))
-        return bool(with_data and set(allowed_hostnames(change.after, self.hostnames.values())) - with_data)
+        if not with_data:
+            return False
+        allowed = set(allowed_hostnames(change.after, self.hostnames.values()))
+        return bool(allowed - with_data)
 
 
 def reserve_volumes(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[str]) -> None:
@@ -180,8 +186,10 @@ def reserve_volumes(marathon: MarathonClient, change: SpecChange, hostnames: Seq
     hosts_with_instance = [
         resident.site.host for resident in residents.list() if resident.app == change.id and resident.site
     ]
-    missing_count = max(0, max(1, specs.instances_of(change.after)) - len(hosts_with_instance))
-    for hostname in [name for name in hostnames if name not in hosts_with_instance][:missing_count]:
+    needed_count = max(1, specs.instances_of(change.after))
+    missing_count = max(0, needed_count - len(hosts_with_instance))
+    hosts_without_instance = [name for name in hostnames if name not in hosts_with_instance]
+    for hostname in hosts_without_instance[:missing_count]:
         _reserve_on_agent(residents, change.id, hostname)
 
 

@@ -63,9 +63,9 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         change = replace(compare_specs(present, desired, whole=whole), asks_for_none=asks_for_none)
         plan = UpdatePlan(pending=change.kind is not ChangeKind.NONE, changes=(change,), whole=whole)
 
-        requests = make_change([desired], force=self.force, partial=not whole)
+        request = make_change([desired], force=self.force, partial=not whole)
         sources = {change.id: file} if file else {}
-        plan = add_verdict(plan, connection, requests, command="app update", accepted=self.accepted, sources=sources)
+        plan = add_verdict(plan, connection, request, command="app update", accepted=self.accepted, sources=sources)
         connection.refuse_images_without_docker([desired])
         return plan
 
@@ -86,7 +86,8 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force, whole=plan.whole)
 
         definition = change.after if plan.whole else {**change.before, **change.after}
-        starts_new_code = bool(set(change.fields) - {"instances", "scaling"}) and specs.instances_of(definition) > 0
+        changes_more_than_count = bool(set(change.fields) - {"instances", "scaling"})
+        starts_new_code = changes_more_than_count and specs.instances_of(definition) > 0
         try:
             title = f"update {change.id}"
             tracker.follow_release(definition, deployment, title, Reached.DEPLOYED, starts_new_code=starts_new_code)
@@ -126,8 +127,8 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         plan = AppsPlan(
             pending=pending, changes=(SpecChange(id=present["id"], kind=kind, before=present, after=desired),)
         )
-        requests = make_change([desired], force=self.force, partial=True)
-        return add_verdict(plan, connection, requests, command="app scale", accepted=self.accepted)
+        request = make_change([desired], force=self.force, partial=True)
+        return add_verdict(plan, connection, request, command="app scale", accepted=self.accepted)
 
     def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         (change,) = plan.changes
