@@ -2,6 +2,9 @@
 
 mesosctl normally reaches a master's API directly or through an SSH tunnel. Ansible's connections can run programs, but
 cannot carry tunnels. So each request is a small shell program that calls the API locally.
+
+`probe.ask` runs such a program on each host, and returns the values that it has printed with the shell function `tell
+NAME VALUE`.
 """
 
 from __future__ import annotations
@@ -20,9 +23,7 @@ from mesosctl.templates.filters import sh
 
 
 class ApisOnHosts(ClusterApis):
-    """The API clients for a playbook's safety checks. Only the master's client is replaced by one that runs on
-    hosts.
-    """
+    """The API clients for a playbook's safety checks. Only the master's client differs from the usual one."""
 
     def __init__(self, context: ClusterReader) -> None:
         super().__init__(context.cluster)
@@ -70,7 +71,10 @@ def _build_request_program(cluster: Cluster, host: Host, path: str) -> str:
 
 
 def find_masters_without_login(context: ClusterReader, agent: Host) -> list[str]:
-    """Return the names of the context's masters that answer and have no credential for this agent."""
+    """Return the names of the masters whose file of credentials lacks this agent.
+
+    The hosts that are selected in `context` are asked. A master that does not answer is not returned.
+    """
     path = f"{configuration_directory(context.cluster)}/{logins.FILES[Role.MASTER]}"
     name = f'"{agent_principal(agent.name)}"'
 

@@ -28,10 +28,12 @@ from mesosctl.model import Cluster
 Value = TypeVar("Value")
 
 _KEY = Fernet.generate_key()
-"""The key that encrypts the files. Ansible imports the actions, and so this module, before it forks its workers, so all
-of them have the same key and nobody else has it. Files that a killed playbook leaves behind are therefore useless.
+"""The key that encrypts the files. It is never written to disk, so the files of a killed playbook are useless.
+
+Ansible imports this module before it forks its workers, which is why all workers have the same key.
 """
 _RUN = secrets.token_hex(8)
+"""A random value that makes the file names of this playbook run differ from those of any other."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,13 +115,14 @@ class _Failure:
 
 
 class _Pickler(pickle.Pickler):
-    """A pickler that also handles the types in mesosctl's model that plain pickle cannot."""
+    """A pickler that also handles those types in mesosctl's model that plain pickle cannot handle."""
 
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)
         if kind is MappingProxyType:
             return _restore_mapping_proxy, (dict(value),)
         if kind is NotGathered:
+            # This placeholder for a fact raises an error when it is used, so its name is read through `vars`.
             return NotGathered, (vars(value)["_name"],)
         if kind is Cluster:  # without its cache of derived values
             return _restore_cluster, (

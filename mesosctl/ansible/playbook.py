@@ -1,8 +1,9 @@
 """Gives mesosctl's Ansible actions a view of the running playbook: the cluster, Ansible's hosts, and connections.
 
-The cluster is declared either in a mesosctl inventory file, or by Ansible's groups and the variable `mesosctl_cluster`.
-A host can have one name in Ansible and another in the cluster, and `Playbook` translates between the two. It also
-builds the `Gate`, which runs the safety checks once for all tasks.
+The cluster is declared either in a mesosctl inventory file, or by Ansible's groups and the variable `mesosctl_cluster`
+(`variables.SETTINGS`). The variable `mesosctl_host` (`variables.HOST`) has the settings of one host. A host can have
+one name in Ansible and another in the cluster, and `Playbook` translates between the two. It also builds the `Gate`,
+which runs the safety checks once for all tasks.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ UNDEFINED = (AnsibleUndefinedVariable, UndefinedError)
 
 
 def open_run_memory() -> RunMemory:
-    """Return the memory that all tasks of this playbook run share."""
+    """Return the key-value store that all tasks of this playbook run share, although each has its own process."""
     return RunMemory(internals.get_run_folder())
 
 
@@ -65,6 +66,7 @@ class Playbook:
 
         Plays and roles may declare the cluster differently. The checks run once for each distinct declaration.
         """
+        # The ids of the safety checks that the operator overrides: a list, or a string with commas.
         accepted = self._templar.template(self._task_vars.get(ACCEPT, []))
         ids = [str(name) for name in (accepted.split(",") if isinstance(accepted, str) else accepted) if name]
         writes = not internals.is_check_mode(self._action)
@@ -92,6 +94,8 @@ class Playbook:
         if self._inventory:
             return resolve_cluster(load_inventory(self._inventory))
 
+        # `read_declaration` includes this host even if it is in no group. Without an outsider, pass any member, or the
+        # task's own host if there are no members.
         host = outsider or next(iter(self._grouped_hosts), self._task_vars["inventory_hostname"])
         declaration = variables.read_declaration(
             self._settings, self.groups, self._hostvars, host, self._folder, configured=self._login_options
@@ -122,16 +126,14 @@ class Playbook:
 
     def name_in_cluster(self, name: str) -> str:
         """Return the name in the cluster of the host that Ansible knows by this name."""
-        # The variable may depend on Ansible's facts, which are gathered only for the cluster's hosts.
+        # `mesosctl_host.name` may depend on Ansible's facts, which are gathered only for the cluster's hosts.
         with suppress(*UNDEFINED):
             return variables.host_name(name, self._hostvars[name])
         return name
 
     @cached_property
     def groups(self) -> Mapping[str, Sequence[str]]:
-        """The hosts of each of the cluster's groups, keyed by the group's standard name even if the user has renamed
-        it.
-        """
+        """The hosts of each of the cluster's groups, by the group's standard name, even if the user has renamed it."""
         renamed = self._templar.template(self._task_vars.get(variables.GROUPS, {}))
         return variables.cluster_groups(self._task_vars["groups"], renamed)
 
@@ -147,7 +149,7 @@ class Playbook:
 
     @cached_property
     def _memory(self) -> RunMemory:
-        """The part of the run's memory that is shared by the tasks with the same declaration of the cluster."""
+        """The part of the shared store for the tasks that have the same declaration of the cluster as this one."""
         if not self._inventory:
             document = variables.build_document(self._settings, self.groups, self._hostvars, self._login_options)
             declaration = json.dumps([str(self._folder), document]).encode()
@@ -176,12 +178,14 @@ class Playbook:
         return self.load_settings()
 
     def load_settings(self) -> object:
-        """Return the value of `mesosctl_cluster`. If it or a host's variables need Ansible's facts, gather them
-        first.
+        """Return the value of `mesosctl_cluster`.
+
+        If that variable or a host's `mesosctl_host` refers to Ansible's facts, the facts are gathered first.
         """
         with suppress(*UNDEFINED):
             return self._evaluate_settings()
 
+        # A variable is undefined, which may be a fact. Gather the facts, once for all tasks, and try again.
         for name, facts in open_run_memory().once(f"facts of {self._grouped_hosts}", self._gather_facts).items():
             internals.set_host_facts(self._action, name, facts)
         with_facts = self.variables_of(self._task_vars["inventory_hostname"])
@@ -189,7 +193,8 @@ class Playbook:
         return self._evaluate_settings()
 
     def _evaluate_settings(self) -> object:
-        """Evaluate `mesosctl_cluster` and return it. Raises an error of `UNDEFINED` if a variable is missing.
+        """Evaluate `mesosctl_cluster` and return it. Raises one of `UNDEFINED_VARIABLE_ERRORS` if a variable is
+        missing.
 
         Ansible evaluates a variable only when it is read. So every host's `mesosctl_host` is read here too, to find out
         now whether it needs facts.
@@ -200,9 +205,7 @@ class Playbook:
         return settings
 
     def _gather_facts(self) -> dict[str, Any]:
-        """Gather Ansible's facts from the cluster's hosts in parallel, and return them by name for those that
-        answer.
-        """
+        """Gather Ansible's facts in parallel, and return them by name for the cluster's hosts that answer."""
 
         def gather(action: ActionBase, host_variables: Mapping[str, Any]) -> Any:
             with suppress(AnsibleError):
@@ -229,18 +232,15 @@ class Playbook:
         return AnsibleTransport(action_on)
 
     def ansible_name(self, cluster: Cluster, host: Host) -> str | None:
-        """Return Ansible's name for a present or former member of the cluster, or None if its inventory lacks the
-        host.
-        """
+        """Return Ansible's name for a present or former member, or None if Ansible's inventory lacks the host."""
+        # `entry` is the address under which a host is declared. A new host may have taken over a former member's name.
         is_present = cluster.has_host(host.name) and cluster.host(host.name).entry == host.entry
         if is_present:
             return self._members.get(host.name)
         return self._outsiders.get(host.entry) or self._outsiders.get(host.name)
 
     def variables_of(self, name: str) -> Mapping[str, Any]:
-        """Return the variables that this task would have on a host. Unlike `hostvars`, they include those of the
-        play.
-        """
+        """Return the variables that this task would have on a host. Unlike `hostvars`, they include the play's."""
         return internals.get_task_variables(self._action, name)
 
     @cached_property
@@ -250,8 +250,9 @@ class Playbook:
 
     @cached_property
     def _outsiders(self) -> Mapping[str, str]:
-        """Ansible's name for each host outside the cluster, by each name and address that it may have had as a
-        member.
+        """Ansible's name for each host outside the cluster, for finding former members.
+
+        The keys are the name and the address that such a host would have had as a member.
         """
         ansible_names = {}
         for name in set(self._all_hosts) - set(self._members.values()):

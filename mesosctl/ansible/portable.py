@@ -27,6 +27,7 @@ PASSWORDS = {"password": "password", "sudo_password": "become_pass"}
 def refer_to_secrets(document: Document, paths: Iterable[KeyPath], proxy: Proxy) -> None:
     """Replace the secrets at these paths of the document with references to environment variables, in place."""
     for path in paths:
+        # A secret in the `proxy` section other than `password` is a URL that contains the credentials.
         is_in_address = path[0] == "proxy" and path[-1] != "password"
         if is_in_address:
             document["proxy"] = _with_separate_login(document["proxy"], proxy)
@@ -40,9 +41,10 @@ def refer_to_secrets(document: Document, paths: Iterable[KeyPath], proxy: Proxy)
 
 
 def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
-    """Add the key files and passwords of Ansible's logins to the hosts' `ssh` sections, where those lack them.
+    """Add the key files and passwords with which Ansible logs in to the hosts' `ssh` sections, where those lack them.
 
-    A password becomes a reference to an environment variable. Hosts with the same password share one variable.
+    `logins` is keyed by host name. A password becomes a reference to an environment variable, and hosts with the same
+    password share one variable.
     """
     shared = document.get("ssh") or {}
     for name, login in logins.items():
@@ -54,20 +56,24 @@ def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
         hosts_by_password: dict[str, list[str]] = {}
         for name, login in logins.items():
             ssh = shared | document["hosts"][name]["ssh"]
+            # A sudo password is needed only on a host that uses sudo.
             is_missing = key not in ssh and (key == "password" or ssh["sudo"])
             if is_missing and (password := login.option(option)):
                 hosts_by_password.setdefault(password, []).append(name)
 
         for names in hosts_by_password.values():
+            # The variable is named after this path. If there are several passwords, it has the name of the first host
+            # that uses this one.
             path = ("ssh", key) if len(hosts_by_password) == 1 else ("hosts", names[0], "ssh", key)
             for name in names:
                 document["hosts"][name]["ssh"][key] = _make_env_reference(path)
 
 
 def rebase_paths(value: Any, files: Collection[Path], source: Path, target: Path) -> Any:
-    """Return a copy of a document, with its relative paths rewritten to start at `target` instead of `source`.
+    """Return a copy of a document or of a value in it, with relative paths rewritten to start at the folder `target`.
 
-    A string counts as a path only if it refers to one of `files`.
+    So far they start at the folder `source`. A string counts as a path only if it refers to one of `files`, which are
+    the files that the inventory is known to use.
     """
     if isinstance(value, dict):
         return {key: rebase_paths(item, files, source, target) for key, item in value.items()}
@@ -95,6 +101,7 @@ def _with_separate_login(declared: str | Document, proxy: Proxy) -> Document:
     section = dict.fromkeys(("http", "https"), declared) if isinstance(declared, str) else dict(declared)
     for scheme in ("http", "https", "ftp"):
         for key in section.keys() & {scheme, *PROXY.keys[scheme].synonyms}:
+            # Remove `user:password@` from the URL, unless the key is empty.
             section[key] = section[key] and re.sub(r"^(\w+://)?.*@", r"\1", section[key])
     return section | {"username": proxy.username, "password": _make_env_reference(("proxy", "password"))}
 
@@ -106,5 +113,8 @@ def _split_into_steps(key: str) -> list[str | int]:
 
 
 def _make_env_reference(path: KeyPath) -> str:
-    """Return the reference to the environment variable that is named after a key's path."""
+    """Return a reference to the environment variable that is named after a key's path.
+
+    For example, `("proxy", "password")` gives `env:MESOSCTL_PROXY_PASSWORD`.
+    """
     return f"env:MESOSCTL_{re.sub('[^A-Z0-9]', '_', '_'.join(path).upper().removesuffix(']'))}"

@@ -1,7 +1,8 @@
 """Implements mesosctl's `Transport` over Ansible's connections, so that one task can query all hosts of the cluster.
 
-The safety checks need the facts of every host, but an Ansible task has a connection only to its own. A loop with
-`delegate_to` would visit the others one at a time, and could not run programs that depend on earlier answers.
+The safety checks need the facts of every host, but an Ansible task has a connection only to its own host. A loop with
+`delegate_to` would visit the others one at a time. It also could not send a host a second shell program that depends on
+the output of the first.
 """
 
 from __future__ import annotations
@@ -32,20 +33,20 @@ class AnsibleTransport:
     def __init__(self, action_on: Callable[[Host], ActionBase | None]) -> None:
         self._action_on = action_on
         self._task_context = contextvars.copy_context()
-        """The context for other threads. Ansible keeps the current task in context variables, which new threads
-        lack.
+        """The context variables for other threads. Ansible keeps the current task in them, and new threads lack
+        them.
         """
         self._one_at_a_time = threading.Lock()
         """Held while a connection is set up, because Ansible's templates and plugin loaders are not thread-safe."""
         self._opened: list[_Connection] = []
 
     def connect(self, host: Host) -> Connection:
-        """Return a connection to a host. Raises TransportError if Ansible lacks the host, or its settings are
-        invalid.
-        """
+        """Return a connection to a host. Raises TransportError for an unknown host, or one with invalid settings."""
         with self._one_at_a_time:
             context = self._task_context.copy()
             try:
+                # Ansible's errors about templates quote the values of variables, which may be secrets. This replaces
+                # such an error by an InventoryError without them.
                 with hide_template_values():
                     action = context.run(self._action_on, host)
             except InventoryError as error:

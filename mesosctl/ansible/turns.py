@@ -30,7 +30,11 @@ from mesosctl.resources.types import Service
 from mesosctl.tasks.status import majority
 
 Look = Mapping[str, Any]
-"""A host's state: its name (`host`), the state of its service (`member`), and whether it has changes (`pending`)."""
+"""A host's name (`host`), the state of its service (`member`), and whether it has changes to apply (`pending`).
+
+`member` has the fields of a `rolling.RollingMember`. Its `mode` is `leader`, `follower` or the like, and is empty if
+the service is not serving.
+"""
 Turn = dict[str, Any]
 """The `hosts` that restart at the same time, and whether to `wait` until their service is ready."""
 
@@ -67,7 +71,7 @@ class ActionModule(internals.ConnectionlessAction):
 def _look_at_other_members(
     playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]
 ) -> tuple[list[str], list[Look]]:
-    """Return the names of all hosts of a stage's clustered service, and a new look at each that has none in `looks`.
+    """Return Ansible's names of all hosts that run a stage's service, and a look at each of them that `looks` lacks.
 
     Both lists are empty if the service neither has a quorum nor elects a leader. A host that does not answer gets no
     look.
@@ -76,13 +80,16 @@ def _look_at_other_members(
     if role is None:
         return [], []
 
+    # The result of the playbook's safety checks (the "admission") has the complete cluster.
     cluster = playbook.gate.get_admission().cluster
     members = {playbook.ansible_name(cluster, host) or host.name: host for host in cluster.with_role(role)}
     looked_at = {look["host"] for look in looks}
+    # The hosts that have no look yet: Ansible's name for each, by its name in the cluster.
     names = {host.name: name for name, host in members.items() if name not in looked_at}
     outside: list[Look] = []
 
     def look_at(host: Host) -> None:
+        # `run` holds the connections that are opened below.
         services = [
             item for item in tasks.resources_of(stage, cluster, host, run.facts[host.name]) if isinstance(item, Service)
         ]
@@ -99,10 +106,10 @@ def _look_at_other_members(
 def plan_turns(
     looks: Sequence[Look], stage: str, group: Sequence[str] = (), outside: Sequence[Look] = (), *, check: bool = False
 ) -> list[Turn]:
-    """Return the order in which to restart the hosts in `looks` that have something to change.
+    """Return the turns in which to restart those hosts in `looks` that have changes to apply.
 
     `stage` is the name of a stage of `bootstrap`. `group` lists all hosts of the service, and `outside` has the looks
-    of those that are not in the play. In check mode (`check`) nothing is really restarted, so all hosts go in one turn.
+    at those that are not in the play. In check mode (`check`) nothing is really restarted, so all hosts go in one turn.
 
     Raises RefusedError if a restart would do harm now.
     """
@@ -117,9 +124,11 @@ def plan_turns(
         everyone = dict.fromkeys(group, rolling.RollingMember("", restarts=False)) | _parse_members([*outside, *looks])
         return _plan_rolling_restart(members, everyone, quorum=stage_definition.quorum_role is not None)
 
+    # The service has no leader, so its hosts can restart in batches. `obstacle` says why a restart would do harm.
     for name, member in members.items():
         if member.obstacle:
             raise _make_refusal(name, rolling.make_unsafe_restart_failure(member.obstacle))
+    # Only a restart of Docker stops the tasks on a host.
     if sum(member.ends_tasks for member in members.values()) > 1:
         raise RefusedError(
             "Docker was not restarted: that ends tasks on several agents, and the roles cannot wait for their apps",
@@ -134,9 +143,11 @@ def _plan_rolling_restart(
 ) -> list[Turn]:
     """Return the turns for a service that has a quorum or elects a leader.
 
-    `in_play` are the hosts to schedule, and `everyone` all hosts of the service. The first turn has those that cannot
-    disturb it: hosts that do not serve or need no restart, or all if there is no quorum to lose. The others follow one
-    by one, the leader last. Raises RefusedError if a restart would break the quorum.
+    `in_play` are the hosts to schedule, and `everyone` all hosts of the service. The first turn has the hosts that
+    cannot disturb the service, because they do not serve or need no restart. If the quorum is already lost, it has all
+    hosts. The others follow one by one, the leader last.
+
+    Raises RefusedError if a restart would break the quorum.
     """
     needed = majority(len(everyone)) if quorum else 0
     names, one_by_one = rolling.plan_restart_order(everyone, needed)

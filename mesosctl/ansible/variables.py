@@ -42,7 +42,9 @@ GROUPS = "mesosctl_groups"
 NAME = "mesos"
 """The cluster's name if `mesosctl_cluster` does not set one."""
 _GROUPED = tuple(component for component in COMPONENTS if component.role in GIVEN_ROLES)
+"""The parts of the stack, such as ZooKeeper, whose hosts are listed in an Ansible group. Each has a `role`."""
 _HOST_KEYS = ("hosts", *(name for key in spec_lists.KEYS for name in (key.name, *key.synonyms)))
+"""The keys with which an inventory file lists hosts. `mesosctl_cluster` must not have them."""
 
 Variables = Mapping[str, Any]
 Places = list[tuple[nodes.Mark, KeyPath]]
@@ -80,8 +82,8 @@ def host_name(inventory_name: str, variables: Variables) -> str:
 def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict[str, list[str]]:
     """Return the hosts of each of the cluster's groups, keyed by the group's standard name.
 
-    `groups` is Ansible's variable of that name, and `renamed` is the value of `mesosctl_groups`. Raises InventoryError
-    for an unknown group, because a mistyped name would take a role away from all its hosts.
+    `groups` is Ansible's variable `groups`, and `renamed` is the value of `mesosctl_groups`. Raises InventoryError for
+    an unknown group, because a mistyped name would take a role away from all its hosts.
     """
     if not isinstance(renamed, Mapping):
         raise InventoryError("this is not a mapping", where=GROUPS, fix=f"{GROUPS}: {{zookeeper: mesos_zookeeper}}")
@@ -106,11 +108,11 @@ def read_declaration(
     *,
     configured: Mapping[str, str] = NOTHING,
 ) -> Declared:
-    """Read and validate the cluster that `settings`, the value of `mesosctl_cluster`, and Ansible's groups declare.
+    """Read and validate the cluster that Ansible's groups and `settings`, the value of `mesosctl_cluster`, declare.
 
     `groups` and `variables` are Ansible's `groups` and `hostvars`. `host` is included even if it is in none of the
-    groups, and then has no role. Relative paths start at `folder`. `configured` has the SSH options that no variable
-    sets (see `Login`).
+    groups, and then has no role. Relative paths start at `folder`. `configured` has the SSH options from Ansible's
+    configuration and command line, which apply where no variable sets them.
 
     Raises InventoryError with all problems.
     """
@@ -148,6 +150,7 @@ def as_inventory(
     if loaded.cluster is None:
         raise _make_inventory_error(loaded, places)
 
+    # The loader warns about each secret in plain text, so its warnings tell where the secrets are.
     secrets = [_find_problem_path(warning, places) for warning in loaded.warnings if warning.message == PLAIN_TEXT]
     portable.refer_to_secrets(document, secrets, loaded.cluster.proxy)
     document = portable.rebase_paths(document, loaded.files, folder.absolute(), target)
@@ -222,7 +225,7 @@ def _load_document(
 ) -> tuple[Loaded, Places]:
     """Load a document as if it were an inventory file. Return the result, and the position of each key in its text.
 
-    `alone` has the address, by name, of each host that is to be added without a role.
+    `without_role` has the address, by name, of each host that is to be added without a role.
     """
     text = _dump_yaml(document)
     return read_bytes(text.encode(), folder / SETTINGS, alone=alone, require_secrets=require_secrets), _locate_keys(
@@ -279,6 +282,7 @@ def _locate_keys(text: str) -> Places:
 
 
 def _walk(node: nodes.Node, path: KeyPath) -> Iterator[tuple[nodes.Mark, KeyPath]]:
+    """Yield the position and the path of a YAML node, and of every key and value inside it."""
     yield node.mark, path
     if isinstance(node, nodes.Mapping):
         for name, (key, value) in node.entries.items():
@@ -290,7 +294,7 @@ def _walk(node: nodes.Node, path: KeyPath) -> Iterator[tuple[nodes.Mark, KeyPath
 
 
 def _find_problem_path(problem: InventoryProblem, places: Places) -> KeyPath:
-    """Return the path of the key or value at a problem's position."""
+    """Return the path of the key or value at a problem's position, which is the last that begins there or before."""
     mark = nodes.Mark(problem.line, problem.column)
     return next((path for place, path in reversed(places) if place <= mark), ())
 
@@ -298,8 +302,8 @@ def _find_problem_path(problem: InventoryProblem, places: Places) -> KeyPath:
 def _describe_problem(problem: InventoryProblem, places: Places) -> str:
     """Return the message for a problem of the document, in terms of the Ansible variable that has to be corrected."""
     path = _find_problem_path(problem, places)
-    # A problem points at the host itself in two cases: its name is wrong, or its ZooKeeper id is missing, and so has no
-    # position of its own.
+    # A problem points at a host as a whole in two cases. Either the host's name is wrong, or its ZooKeeper id is
+    # missing, and a missing key has no position of its own.
     is_about_host = path[:1] == ("hosts",) and len(path) == 2
     lacks_id = is_about_host and "zookeeper_id, " in problem.message
     if lacks_id:
@@ -322,6 +326,7 @@ def _describe_variable(path: KeyPath) -> str:
     """Return the name, for messages, of the Ansible variable that a path of the document comes from."""
     if path[:1] != ("hosts",):
         return ".".join((SETTINGS, *path))
+    # From here on, the path is `("hosts", HOST NAME, KEY, …)`, or the beginning of that.
     if len(path) < 3:
         return f"{HOST}.name of {path[1]}" if len(path) == 2 else "Ansible's groups"
 

@@ -1,4 +1,4 @@
-"""Has the newest tested release of ansible-core, and the error for a release that mesosctl cannot work with.
+"""The newest tested release of ansible-core, and the error for a release that mesosctl cannot work with.
 
 mesosctl's action plugins use some private parts of Ansible (`internals.py`), which any release may change.
 """
@@ -18,7 +18,7 @@ class IncompatibleAnsibleError(MesosctlError):
     """A private part of Ansible does not work as `mesosctl.ansible.internals` expects."""
 
     def __init__(self, installed_version: str, reason: str) -> None:
-        # With an upper bound instead of a pin, pip also finds a release for a Python that is too old for the newest.
+        # An upper bound instead of a pin lets pip choose an older release if this Python is too old for the newest one.
         command = shlex.join([sys.executable, "-m", "pip", "install", "--upgrade", f"ansible-core<={NEWEST_TESTED}"])
         super().__init__(
             f"a call to an internal interface of ansible-core {installed_version} failed ({reason})",

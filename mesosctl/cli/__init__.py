@@ -120,7 +120,7 @@ EVERYDAY = {
     "Look after it": ("status", "doctor", "plan", "verify"),
     "Get started": ("init", "dev"),
 }
-"""The commands that `--help` lists. `--help-all` lists GROUPS."""
+"""The commands that `--help` lists, under their headings. `--help-all` lists those in `GROUPS`."""
 LISTS_ALL = "mesosctl.lists_all"
 """The key in click's `meta` that is set when `--help-all` was given."""
 
@@ -130,7 +130,7 @@ HINTS = {
     "up": "bootstrap installs and configures the hosts, start-cluster starts the services, dev runs a cluster here",
     "destroy": "reset undoes everything on the hosts, app destroy removes an app, lab down removes local hosts",
 }
-"""Words that could mean several commands, each with the explanation that is printed instead."""
+"""Words that could mean several commands. If a user types one as a command, its explanation is printed."""
 
 DESTRUCTIVE = ("reset", "destroy", "kill", "revoke", "down", "remove", "replace", "purge", "reboot")
 """The commands and subcommands that are never suggested as the correction of a typo."""
@@ -174,8 +174,10 @@ class LazyGroup(click.Group):
         return super().resolve_command(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:
-        """Run the command. If it fails before printing the JSON or YAML that was requested, print the error in that
-        form.
+        """Run the command.
+
+        If the user has requested JSON or YAML and the command fails before printing any, print the error in that
+        format.
         """
         try:
             return super().invoke(ctx)
@@ -230,9 +232,11 @@ def root() -> None:
     from mesosctl.transport import certificate_ends
     from mesosctl.transport.prompts import share_prompts
 
-    # Every other command ends with a warning if a certificate expires soon, and may ask for SSH passwords.
+    # Every other command ends with a warning if a certificate that it has seen expires soon. `certificate_ends`
+    # collects the expiry dates, starting afresh.
     certificate_ends.forget()
     context.call_on_close(lambda: warn_of_expiry(context.invoked_subcommand))
+    # SSH passwords are asked for only if somebody is at the terminal, and the answers serve all connections.
     context.with_resource(share_prompts(keyboard.read_secret if keyboard.is_attended() else None))
 
 
@@ -280,8 +284,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         click.echo("mesosctl: interrupted", err=True)
         sys.exit(ExitCode.INTERRUPTED)
     except BrokenPipeError:
-        # The reader of the output has exited. Redirect the rest to /dev/null, so that flushing it at exit does not
-        # fail.
+        # The reader of the output has exited. Send the rest to /dev/null, or flushing it at exit would fail.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         sys.exit(ExitCode.OK)
     except Exception as error:

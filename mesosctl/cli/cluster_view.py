@@ -1,8 +1,8 @@
 """Base classes for the views of operations on hosts, such as `bootstrap`.
 
-An operation computes a plan and then applies it, which gives an outcome. Its "view" prints both, and decides the exit
-code. With `--output json` or `yaml`, a "document" in that format is printed for programs. `view.py` describes all kinds
-of views.
+An operation computes a plan and then applies it, which gives an outcome. The type variables `P` and `R` stand for the
+two. The operation's "view" prints both, and decides the exit code. With `--output json` or `yaml`, a "document" in that
+format is printed for programs, instead of the text. `view.py` describes all kinds of views.
 """
 
 from __future__ import annotations
@@ -25,7 +25,10 @@ if TYPE_CHECKING:
 
 @dataclass
 class ClusterView(View[P, R]):
-    """The view of an operation on the cluster of a `Session`. The session adds `cluster` and `runs` to its document."""
+    """The view of an operation on the cluster of a `Session`, which gives a command its access to the hosts.
+
+    The session adds two fields to the view's document: `cluster`, the name, and `runs`, the reports from the hosts.
+    """
 
     session: Session
     diff: bool = field(default=False, kw_only=True)
@@ -56,6 +59,7 @@ class ReportView(ClusterView[P, R]):
     """
 
     needs_operator = True
+    """Fail at once if nobody is at the terminal to confirm the operation, instead of after showing the plan."""
 
     def show_plan(self, plan: P, *, dry_run: bool) -> None:
         self.show_changes(plan, diffs=self.diff or dry_run)

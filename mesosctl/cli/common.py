@@ -74,7 +74,7 @@ def _find_inventory_or_hint(given_path: str | None) -> Path:
 
 
 def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | None) -> None:
-    """Store the inventory from the argument or the option. This click callback fails if the two disagree."""
+    """Store the inventory's path, as click's callback for both [INVENTORY] and --inventory. Fails if the two differ."""
     if value is None:
         return
     if ctx.meta.get(_INVENTORY_KEY, value) != value:
@@ -83,7 +83,9 @@ def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | 
 
 
 def _remember_output(ctx: click.Context, param: click.Parameter, output: str) -> str:
-    """Record that the command must print a JSON or YAML document, so that even an early error is printed as one."""
+    """Record that the command must print a JSON or YAML document, so that even an early error is printed in that
+    format.
+    """
     if output != "text":
         ctx.meta[OWES_DOCUMENT] = ctx
     return output
@@ -138,11 +140,13 @@ class RunOptions:
     limit: tuple[str, ...] = ()
     parallel: int = 32
     timeout: float = 1800
-    """Seconds that one stage may take on one host."""
+    """Seconds that one stage (a phase of the installation, such as ZooKeeper's) may take on one host."""
     step_timeout: int = 900
-    """Seconds that one step may take."""
+    """Seconds that one step of a stage, such as the installation of a package, may take."""
     ask_login: bool = False
+    """Whether to prompt for the hosts' login password."""
     ask_sudo: bool = False
+    """Whether to prompt for the hosts' sudo password."""
     output: str = "text"
     """`text`, `json` or `yaml`."""
     verbose: bool = False
@@ -164,9 +168,9 @@ def run_options_with_stages(function: Function) -> Function:
 
 
 def run_options_without(*names: str) -> Callable[[Function], Function]:
-    """Like `run_options`, but without the options for these fields of `RunOptions`.
+    """Like `run_options`, but without the options for the fields of `RunOptions` in `names`.
 
-    This is for a command in which they make no sense, or that defines them differently.
+    This is for a command in which those options make no sense, or that defines them differently.
     """
     return _make_run_options_decorator({name: option for name, option in _RUN_OPTIONS.items() if name not in names})
 
@@ -279,7 +283,11 @@ def treat_termination_as_interrupt() -> None:
 
 
 def print_table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:
-    """Print rows as aligned columns. The first row is the heading. For `fold`, see `layout.format_columns`."""
+    """Print rows as aligned columns. The first row is the heading.
+
+    If the table is too wide, each row continues on a second line. That line begins at the column with the index `fold`,
+    or earlier if necessary.
+    """
     from mesosctl.cli.layout import format_columns  # not every command prints a table
 
     for line in format_columns(rows, fold):

@@ -36,7 +36,10 @@ def connect(
     ca_file: Path | None = None,
     via_ssh: bool = False,
 ) -> ClusterConnection:
-    """Return a connection that prompts for a missing password, and can fall back to the cluster of `mesosctl dev`."""
+    """Return a connection to Marathon that prompts for a missing password.
+
+    If neither a URL nor an inventory is found, it uses the local cluster that `mesosctl dev` runs.
+    """
     selection = MarathonSelection(url=url, inventory=inventory, user=user, ca_file=ca_file, via_ssh=via_ssh)
     return ClusterConnection(selection, ask_password=_ask_password, find_dev=_find_dev)
 
@@ -49,10 +52,12 @@ def announce_cluster(connection: ClusterConnection) -> None:
 def open_host_session(
     connection: ClusterConnection, options: RunOptions, *, needs_ssh: bool = True, uses_proxy: bool = True
 ) -> Session:
-    """Return a `Session` for an operation on hosts that reaches the cluster's APIs in the same way as `connection`.
+    """Return a `Session`, which gives an operation access to the hosts of the connection's cluster.
 
-    With `needs_ssh`, the inventory is loaded again, with the secrets that logging in requires. Raises UsageError if
-    there is no inventory.
+    The session reaches the cluster's APIs in the same way as `connection`. With `needs_ssh`, the inventory is loaded
+    again, with the secrets that logging in requires. Without `uses_proxy`, the proxy's password may be missing.
+
+    Raises UsageError if there is no inventory.
     """
     from mesosctl.cli.session import Session
 

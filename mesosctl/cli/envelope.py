@@ -4,6 +4,9 @@ A user requests the document with `--output`. This module supplies its envelope,
 `action`, `dry_run`, `result` and `error`. A command decorated with `with_output_document` prints these together with
 its own fields, and its usual text goes to standard error. Other commands on hosts have a document of their own, and
 print the envelope only if they fail before that. docs/reference/commands.md lists all fields.
+
+While a document is requested and not yet printed, click's `meta[OWES_DOCUMENT]` holds the command's click context.
+`render` removes the key when it prints the document.
 """
 
 from __future__ import annotations
@@ -33,11 +36,11 @@ RESULTS = {
 def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Callable[..., ExitCode]]:
     """Return a decorator that adds -o/--output to a command, and makes sure that the requested document is printed.
 
-    `action` is the value of the document's field of that name. Put the decorator right below `click.command`, so that
-    it also sees the errors of the other decorators.
+    `action` is the value of the document's field `action`. Put the decorator right below `click.command`, so that it
+    also sees the errors of the other decorators.
 
-    A command with `run_options` already has the option. It is then always told that the output is `text`, so that its
-    text is moved to standard error instead of being hidden.
+    A command with the decorator `run_options` already has --output, and would hide its text for JSON or YAML. Such a
+    command is always given `output="text"`, so that its text is kept, and goes to standard error.
     """
 
     def decorate(function: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
@@ -50,6 +53,7 @@ def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Cal
                 return as_text(**arguments)
             context = click.get_current_context()
             context.meta.update({OWES_DOCUMENT: context, _ACTION: action})
+            # `text_aside` sends the text to standard error. `dict` serves as a function that returns no extra fields.
             with text_aside(), reporting_errors(dict):
                 return conclude(as_text(**arguments), dict)
 
@@ -76,7 +80,7 @@ def conclude(code: ExitCode, fields: Callable[[], Fields], error: MesosctlError 
 
 @contextmanager
 def reporting_errors(fields: Callable[[], Fields]) -> Iterator[None]:
-    """If the body raises, print the document with the error and these fields, and raise again.
+    """If the `with` block raises, print the document with the error and the result of `fields`, and raise again.
 
     Where such blocks are nested, the innermost one prints the document, since it knows the most.
     """
@@ -104,6 +108,7 @@ def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlErr
     if not command:
         return
 
+    # By default, the action is the command's path without the leading `mesosctl`. `plan` is always a dry run.
     envelope = {
         "action": command.meta.get(_ACTION) or command.command_path.partition(" ")[2],
         "dry_run": command.params.get("dry_run", command.info_name == "plan"),

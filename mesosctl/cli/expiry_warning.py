@@ -11,7 +11,7 @@ FIX = "`mesosctl status`, on a machine with the cluster's inventory, says how to
 
 
 def warn_of_expiry(command: str | None) -> None:
-    """Warn on standard error about each certificate that expires soon. `command` is the name of the one that has
+    """Warn on standard error about each certificate that expires soon. `command` names the command that has just
     run.
     """
     if not (seen := certificate_ends.get_recorded_expiries()):
