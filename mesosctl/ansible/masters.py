@@ -76,8 +76,10 @@ def find_masters_without_login(context: ClusterReader, agent: Host) -> list[str]
     The hosts that are selected in `context` are asked. A master that does not answer is not returned.
     """
     path = f"{configuration_directory(context.cluster)}/{logins.FILES[Role.MASTER]}"
-    name = f'"{agent_principal(agent.name)}"'
+    quoted_principal = f'"{agent_principal(agent.name)}"'
 
     with context.open_run() as run:
-        answers = probe.ask(run, "logins", lambda host: f"grep -qsF {sh(name)} {sh(path)} || tell unknown yes\n")
+        answers = probe.ask(
+            run, "logins", lambda host: f"grep -qsF {sh(quoted_principal)} {sh(path)} || tell unknown yes\n"
+        )
     return sorted(master for master, answer in answers.items() if answer.first("unknown"))

@@ -68,17 +68,17 @@ class Playbook:
         """
         # The ids of the safety checks that the operator overrides: a list, or a string with commas.
         accepted = self._templar.template(self._task_vars.get(ACCEPT, []))
-        ids = [str(name) for name in (accepted.split(",") if isinstance(accepted, str) else accepted) if name]
+        accepted_ids = [str(name) for name in (accepted.split(",") if isinstance(accepted, str) else accepted) if name]
         writes = not internals.is_check_mode(self._action)
 
         return Gate(
             read=self.load_cluster,
             connect=self.make_transport,
             is_selected=lambda cluster, host: self.ansible_name(cluster, host) in self._selected,
-            memory=self._memory.within(f"{writes} {ids}"),
+            memory=self._memory.within(f"{writes} {accepted_ids}"),
             warn=self.warnings.append,
             run_id=RUN_ID,
-            accepted=ids,
+            accepted=accepted_ids,
             writes=writes,
             parallel=int(self._task_vars["ansible_forks"]),
         )

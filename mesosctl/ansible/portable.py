@@ -28,8 +28,8 @@ def refer_to_secrets(document: Document, paths: Iterable[KeyPath], proxy: Proxy)
     """Replace the secrets at these paths of the document with references to environment variables, in place."""
     for path in paths:
         # A secret in the `proxy` section other than `password` is a URL that contains the credentials.
-        is_in_address = path[0] == "proxy" and path[-1] != "password"
-        if is_in_address:
+        is_proxy_url = path[0] == "proxy" and path[-1] != "password"
+        if is_proxy_url:
             document["proxy"] = _with_separate_login(document["proxy"], proxy)
             continue
 

@@ -60,11 +60,13 @@ class ActionModule(internals.ConnectionlessAction):
             looks = [look for look in stored_looks if look]
 
             is_check_mode = internals.is_check_mode(self)
-            group: Sequence[str] = ()
-            outside: Sequence[Look] = ()
+            service_hosts: Sequence[str] = ()
+            other_looks: Sequence[Look] = ()
             if any(look["pending"] for look in looks) and not is_check_mode:
-                group, outside = _look_at_other_members(Playbook(self, task_vars, arguments["inventory"]), stage, looks)
-            planned = plan_turns(looks, stage.name, group, outside, check=is_check_mode)
+                service_hosts, other_looks = _look_at_other_members(
+                    Playbook(self, task_vars, arguments["inventory"]), stage, looks
+                )
+            planned = plan_turns(looks, stage.name, service_hosts, other_looks, check=is_check_mode)
         return {**result, "changed": False, "turns": planned}
 
 
@@ -85,7 +87,7 @@ def _look_at_other_members(
     members = {playbook.ansible_name(cluster, host) or host.name: host for host in cluster.with_role(role)}
     looked_at = {look["host"] for look in looks}
     # The hosts that have no look yet: Ansible's name for each, by its name in the cluster.
-    names = {host.name: name for name, host in members.items() if name not in looked_at}
+    missing_ansible_names = {host.name: name for name, host in members.items() if name not in looked_at}
     outside: list[Look] = []
 
     def look_at(host: Host) -> None:
@@ -94,10 +96,13 @@ def _look_at_other_members(
             item for item in tasks.resources_of(stage, cluster, host, run.facts[host.name]) if isinstance(item, Service)
         ]
         outside.append(
-            {"host": names[host.name], "member": asdict(rolling.read_member_state(run.dry_run(host, services)))}
+            {
+                "host": missing_ansible_names[host.name],
+                "member": asdict(rolling.read_member_state(run.dry_run(host, services))),
+            }
         )
 
-    with playbook.gate.make_context(cluster, [cluster.host(name) for name in names]).open_run() as run:
+    with playbook.gate.make_context(cluster, [cluster.host(name) for name in missing_ansible_names]).open_run() as run:
         run.gather()
         run.on_hosts(stage.name, run.alive, look_at)
     return list(members), outside
@@ -121,7 +126,9 @@ def plan_turns(
 
     stage_definition = tasks.get_stage(stage)
     if stage_definition.quorum_role or stage_definition.rolling_role:
-        everyone = dict.fromkeys(group, rolling.RollingMember("", restarts=False)) | _parse_members([*outside, *looks])
+        # A host without a look counts as not serving.
+        not_serving = dict.fromkeys(group, rolling.RollingMember(mode="", restarts=False))
+        everyone = not_serving | _parse_members([*outside, *looks])
         return _plan_rolling_restart(members, everyone, quorum=stage_definition.quorum_role is not None)
 
     # The service has no leader, so its hosts can restart in batches. `obstacle` says why a restart would do harm.
@@ -149,9 +156,9 @@ def _plan_rolling_restart(
 
     Raises RefusedError if a restart would break the quorum.
     """
-    needed = majority(len(everyone)) if quorum else 0
-    names, one_by_one = rolling.plan_restart_order(everyone, needed)
-    together = [name for name in names if name in in_play]
+    quorum_size = majority(len(everyone)) if quorum else 0
+    harmless, one_by_one = rolling.plan_restart_order(everyone, quorum_size)
+    together = [name for name in harmless if name in in_play]
 
     # Plan the later turns as if the hosts of the first turn were already serving.
     everyone = everyone | {name: rolling.RollingMember("follower", restarts=False) for name in together}
@@ -161,7 +168,9 @@ def _plan_rolling_restart(
         # Each member becomes ready only once others are up, so start all of them before waiting for any.
         planned.append({"hosts": together, "wait": False})
     if together:
-        planned.append({"hosts": together, "wait": sum(bool(member.mode) for member in everyone.values()) >= needed})
+        # Without enough serving members, the service cannot become ready, and waiting would be in vain.
+        serving_count = sum(bool(member.mode) for member in everyone.values())
+        planned.append({"hosts": together, "wait": serving_count >= quorum_size})
 
     for name in one_by_one:
         if name not in in_play:

@@ -70,13 +70,9 @@ class Exported:
 def host_name(inventory_name: str, variables: Variables) -> str:
     """Return a host's name in the cluster: `mesosctl_host.name` if that is set, and otherwise its name in Ansible."""
     host_settings = variables.get(HOST)
-    return str(
-        _to_plain_data(
-            host_settings["name"]
-            if isinstance(host_settings, Mapping) and host_settings.get("name")
-            else inventory_name
-        )
-    )
+    if isinstance(host_settings, Mapping) and host_settings.get("name"):
+        return str(_to_plain_data(host_settings["name"]))
+    return str(_to_plain_data(inventory_name))
 
 
 def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict[str, list[str]]:
@@ -118,14 +114,16 @@ def read_declaration(
     """
     document = build_document(settings, groups, variables, configured)
     members = {name for component in _GROUPED for name in groups.get(component.group, ())}
-    alone = {} if host in members else {host_name(host, variables[host]): host_address(host, variables[host])}
+    without_role = {} if host in members else {host_name(host, variables[host]): host_address(host, variables[host])}
 
-    loaded, places = _load_document(document, folder, alone)
+    loaded, positions = _load_document(document, folder, without_role)
     if loaded.cluster is None:
-        raise _make_inventory_error(loaded, places)
+        raise _make_inventory_error(loaded, positions)
 
     # Do not warn about secrets in plain text. They come from Ansible Vault, and are decrypted only in this document.
-    warnings = tuple(_describe_problem(warning, places) for warning in loaded.warnings if warning.message != PLAIN_TEXT)
+    warnings = tuple(
+        _describe_problem(warning, positions) for warning in loaded.warnings if warning.message != PLAIN_TEXT
+    )
     return Declared(loaded.cluster, warnings)
 
 
@@ -146,13 +144,15 @@ def as_inventory(
     Raises InventoryError if the settings are invalid, because their secrets could then not be told from other values.
     """
     document = build_document(settings, groups, variables, configured)
-    loaded, places = _load_document(document, folder, {}, require_secrets=False)
+    loaded, positions = _load_document(document, folder, {}, require_secrets=False)
     if loaded.cluster is None:
-        raise _make_inventory_error(loaded, places)
+        raise _make_inventory_error(loaded, positions)
 
     # The loader warns about each secret in plain text, so its warnings tell where the secrets are.
-    secrets = [_find_problem_path(warning, places) for warning in loaded.warnings if warning.message == PLAIN_TEXT]
-    portable.refer_to_secrets(document, secrets, loaded.cluster.proxy)
+    secret_paths = [
+        _find_problem_path(warning, positions) for warning in loaded.warnings if warning.message == PLAIN_TEXT
+    ]
+    portable.refer_to_secrets(document, secret_paths, loaded.cluster.proxy)
     document = portable.rebase_paths(document, loaded.files, folder.absolute(), target)
 
     members = dict.fromkeys(name for component in _GROUPED for name in groups.get(component.group, ()))
@@ -170,8 +170,8 @@ def _describe_login_obstacles(document: dict[str, Any], logins: Mapping[str, Log
     return tuple(f"{list_some(names, 'hosts')}: {obstacle}" for obstacle, names in hosts_by_obstacle.items())
 
 
-def _make_inventory_error(loaded: Loaded, places: Places) -> InventoryError:
-    problems = "\n".join(_describe_problem(problem, places) for problem in loaded.errors)
+def _make_inventory_error(loaded: Loaded, positions: Places) -> InventoryError:
+    problems = "\n".join(_describe_problem(problem, positions) for problem in loaded.errors)
     return InventoryError(f"{plural(len(loaded.errors), 'error')} in Ansible's variables\n{problems}")
 
 
@@ -221,16 +221,15 @@ def _dump_yaml(document: dict[str, Any]) -> str:
 
 
 def _load_document(
-    document: dict[str, Any], folder: Path, alone: Mapping[str, str], *, require_secrets: bool = True
+    document: dict[str, Any], folder: Path, without_role: Mapping[str, str], *, require_secrets: bool = True
 ) -> tuple[Loaded, Places]:
     """Load a document as if it were an inventory file. Return the result, and the position of each key in its text.
 
     `without_role` has the address, by name, of each host that is to be added without a role.
     """
     text = _dump_yaml(document)
-    return read_bytes(text.encode(), folder / SETTINGS, alone=alone, require_secrets=require_secrets), _locate_keys(
-        text
-    )
+    loaded = read_bytes(text.encode(), folder / SETTINGS, alone=without_role, require_secrets=require_secrets)
+    return loaded, _locate_keys(text)
 
 
 def _build_host_entry(
@@ -252,8 +251,11 @@ def _build_host_entry(
     # Any other type is reported when the document is loaded.
     if isinstance(explicit_ssh, Mapping):
         login = Login(name, variables, configured)
-        route = login.get_route_settings(str(host["address"]), shared_ssh if isinstance(shared_ssh, Mapping) else {})
-        host["ssh"] = {**route, "sudo": explicit_ssh.get("user", route["user"]) != "root", **explicit_ssh}
+        login_settings = login.get_route_settings(
+            str(host["address"]), shared_ssh if isinstance(shared_ssh, Mapping) else {}
+        )
+        needs_sudo = explicit_ssh.get("user", login_settings["user"]) != "root"
+        host["ssh"] = {**login_settings, "sudo": needs_sudo, **explicit_ssh}
     return host
 
 
@@ -293,15 +295,15 @@ def _walk(node: nodes.Node, path: KeyPath) -> Iterator[tuple[nodes.Mark, KeyPath
             yield from _walk(item, (*path[:-1], f"{path[-1]}[{index}]"))
 
 
-def _find_problem_path(problem: InventoryProblem, places: Places) -> KeyPath:
+def _find_problem_path(problem: InventoryProblem, positions: Places) -> KeyPath:
     """Return the path of the key or value at a problem's position, which is the last that begins there or before."""
     mark = nodes.Mark(problem.line, problem.column)
-    return next((path for place, path in reversed(places) if place <= mark), ())
+    return next((path for position, path in reversed(positions) if position <= mark), ())
 
 
-def _describe_problem(problem: InventoryProblem, places: Places) -> str:
+def _describe_problem(problem: InventoryProblem, positions: Places) -> str:
     """Return the message for a problem of the document, in terms of the Ansible variable that has to be corrected."""
-    path = _find_problem_path(problem, places)
+    path = _find_problem_path(problem, positions)
     # A problem points at a host as a whole in two cases. Either the host's name is wrong, or its ZooKeeper id is
     # missing, and a missing key has no position of its own.
     is_about_host = path[:1] == ("hosts",) and len(path) == 2

@@ -146,7 +146,8 @@ class LazyGroup(click.Group):
         cmd_name = SYNONYMS.get(cmd_name, cmd_name)
         if cmd_name not in COMMANDS:
             return None
-        module, _, attribute = COMMANDS[cmd_name][0].partition(":")
+        location, _ = COMMANDS[cmd_name]
+        module, _, attribute = location.partition(":")
         command: click.Command = getattr(importlib.import_module(f"mesosctl.cli.{module}"), attribute)
         return command
 
@@ -160,10 +161,9 @@ class LazyGroup(click.Group):
             # Imported only here, so that `--help` and all valid commands start faster.
             import difflib
 
-            close_matches = difflib.get_close_matches(args[0], COMMANDS, 1)
-            hint = (
-                f"; did you mean {close_matches[0]}?" if close_matches and close_matches[0] not in DESTRUCTIVE else ""
-            )
+            close_matches = difflib.get_close_matches(args[0], COMMANDS, n=1)
+            has_safe_match = close_matches and close_matches[0] not in DESTRUCTIVE
+            hint = f"; did you mean {close_matches[0]}?" if has_safe_match else ""
             ctx.fail(f"there is no command {args[0]}{hint}")
 
         # Check this before the command is imported, because most of them import fcntl, which Windows lacks.
@@ -192,9 +192,10 @@ class LazyGroup(click.Group):
         lists_all = ctx.meta.get(LISTS_ALL, False)
         sections: Mapping[str, Iterable[str]] = GROUPS if lists_all else EVERYDAY
         width = max(map(len, COMMANDS))
+        help_lines = {name: help_line for name, (_, help_line) in COMMANDS.items()}
         for title, names in sections.items():
             with formatter.section(title):
-                formatter.write_dl([(name.ljust(width), COMMANDS[name][1]) for name in names])
+                formatter.write_dl([(name.ljust(width), help_lines[name]) for name in names])
         if not lists_all:
             formatter.write_paragraph()
             formatter.write_text(f"`mesosctl --help-all` lists all {len(COMMANDS)} commands: upgrade, backup, user …")

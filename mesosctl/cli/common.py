@@ -216,9 +216,10 @@ def complete_limit(inventory: str | None, incomplete: str, *, with_stages: bool)
 
 def _make_limit_option(*, with_stages: bool) -> Callable[[Function], Function]:
     def complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-        # click stops parsing at an incomplete option, and leaves the arguments after it in `args`
-        named = ctx.meta.get(_INVENTORY_KEY) or next(iter(ctx.args), None)
-        return complete_limit(named, incomplete, with_stages=with_stages)
+        # click stops parsing at an incomplete option. An [INVENTORY] argument after it is left in `args`.
+        first_unparsed = next(iter(ctx.args), None)
+        inventory = ctx.meta.get(_INVENTORY_KEY) or first_unparsed
+        return complete_limit(inventory, incomplete, with_stages=with_stages)
 
     others = ", roles or stages" if with_stages else " or roles"
     text = f"Only these hosts (wildcards: * and ?){others}, separated by commas."

@@ -22,7 +22,9 @@ WHERE = {
 @click.argument("shell", type=click.Choice(list(WHERE)))
 def completion(shell: str) -> None:
     """Print the shell completion script."""
-    kind = get_completion_class(shell)
-    assert kind is not None  # the three shells are click's own
+    completion_class = get_completion_class(shell)
+    assert completion_class is not None  # click supports all three shells
+
     root = click.get_current_context().find_root().command
-    echo(kind(root, {}, "mesosctl", "_MESOSCTL_COMPLETE").source())
+    completer = completion_class(root, ctx_args={}, prog_name="mesosctl", complete_var="_MESOSCTL_COMPLETE")
+    echo(completer.source())

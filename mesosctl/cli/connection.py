@@ -149,9 +149,8 @@ def complete_id(ctx: click.Context, param: click.Parameter, incomplete: str) -> 
         params = ctx.params
         # Completion stays silent about any error. The command itself will report it.
         with suppress(Exception):
-            ids = connect(
-                params.get("url"), params.get("inventory"), params.get("user"), params.get("ca_file")
-            ).list_ids()
+            connection = connect(params.get("url"), params.get("inventory"), params.get("user"), params.get("ca_file"))
+            ids = connection.list_ids()
             candidates = ids if incomplete.startswith("/") else [id.removeprefix("/") for id in ids]
             items.extend(CompletionItem(id) for id in candidates if id.startswith(incomplete))
 

@@ -104,20 +104,20 @@ def print_error_document(error: MesosctlError) -> None:
 
 def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlError | None) -> None:
     """Print the envelope and the command's fields, unless no document is requested or one has already been printed."""
-    command = click.get_current_context().meta.get(OWES_DOCUMENT)
-    if not command:
+    command_context = click.get_current_context().meta.get(OWES_DOCUMENT)
+    if not command_context:
         return
 
     # By default, the action is the command's path without the leading `mesosctl`. `plan` is always a dry run.
     envelope = {
-        "action": command.meta.get(_ACTION) or command.command_path.partition(" ")[2],
-        "dry_run": command.params.get("dry_run", command.info_name == "plan"),
+        "action": command_context.meta.get(_ACTION) or command_context.command_path.partition(" ")[2],
+        "dry_run": command_context.params.get("dry_run", command_context.info_name == "plan"),
         "result": RESULTS.get(code, "failed"),
         "error": _make_error_fields(error) if error else None,
     }
     # If the reader of the output has exited, the exit code still reports the result.
     with suppress(BrokenPipeError):
-        render(fields(), command.params["output"], document=lambda own: {**envelope, **own})
+        render(fields(), command_context.params["output"], document=lambda own_fields: {**envelope, **own_fields})
 
 
 def _make_error_fields(error: MesosctlError) -> dict[str, str]:

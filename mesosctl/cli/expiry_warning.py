@@ -25,5 +25,7 @@ def warn_of_expiry(command: str | None) -> None:
     from mesosctl.transport import server_time
 
     fix = "" if command == "status" else f"; {FIX}"
-    for ending in find_expiring(dict(sorted(seen.items())), datetime.fromtimestamp(server_time.now(), UTC)):
-        echo(f"warning: {host_list(ending.hosts, 60)}: {ending.message}{fix}", wrap=True, err=True)
+    expiries = dict(sorted(seen.items()))
+    now = datetime.fromtimestamp(server_time.now(), UTC)  # by the servers' clocks, as this machine's may be wrong
+    for expiring in find_expiring(expiries, now):
+        echo(f"warning: {host_list(expiring.hosts, width=60)}: {expiring.message}{fix}", wrap=True, err=True)
