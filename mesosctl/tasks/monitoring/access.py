@@ -1,9 +1,11 @@
 """TLS and passwords for Prometheus, Alertmanager and the node exporters.
 
 Monitoring is *protected* if the cluster is secured and `hardening.protect_monitoring` is on. The passwords are then
-derived from the cluster's vault, its store of generated secrets. This module builds each program's web configuration
-file, in the format of "HTTPS and authentication" in Prometheus' documentation. The programs read these files again for
-every connection, so replacing the secrets restarts nothing.
+derived from the cluster's vault, its store of generated secrets. `derive_passwords` returns two during a rotation, and
+the first is the one in use.
+
+This module builds each program's web configuration file, in the format of "HTTPS and authentication" in Prometheus'
+documentation. The programs read these files again for every connection, so replacing the secrets restarts nothing.
 """
 
 from __future__ import annotations
@@ -26,10 +28,12 @@ CERTIFICATE, KEY, EXPORTER_WEB = (f"{FOLDER}/{name}" for name in ("certificate.p
 FILES = (CERTIFICATE, KEY, EXPORTER_WEB)
 """The node exporter's files, which every host has. Prometheus uses the same certificate."""
 _READERS = ("mesos-node-exporter", "mesos-prometheus", "mesos-alertmanager")
+"""The services that reread `FILES` by themselves, and so need no restart when the files change."""
 ALERTS = "mesosctl-alerts"
 """The user name with which Prometheus logs in to Alertmanager.
 
-The `METRICS` user must not have access there, because Alertmanager's API can silence alerts and shows webhook URLs.
+It is separate from the `METRICS` user, with which Prometheus scrapes its targets. `METRICS` must not have access to
+Alertmanager, because that API can silence alerts and shows webhook URLs.
 """
 GOSSIP_NAME = "mesos-alertmanager"
 """The name in the certificate with which the Alertmanagers connect to each other."""
@@ -100,18 +104,18 @@ def scheme(cluster: Cluster) -> str:
 
 
 def exporter_files(cluster: Cluster, host: Host) -> list[Resource]:
-    """Return the node exporter's certificate, key and web configuration. If monitoring is not protected, remove
-    them.
-    """
+    """Return the resources that write the node exporter's `FILES`, or remove them if monitoring is not protected."""
     if not metrics_password(cluster):
         return [FileReverted(path=path) for path in FILES]
 
     assert cluster.vault
     certified = cluster.vault.find_certificate(host.name)
-    # This machine cannot issue the certificate. A run that would have to install it is refused elsewhere.
+    # The vault has no certificate for the host if the machine that runs mesosctl cannot issue one. A command that would
+    # have to install the certificate is refused elsewhere.
     if not certified:
         return []
 
+    # `identity` is the pair (certificate, key), so the contents are in the order of `FILES`.
     contents = (*certified.identity, _format_web_config(cluster, {METRICS: metrics_password(cluster)}))
     return [
         File(path=path, content=content, mode="0640", group=USER, secret=True, reread_by=_READERS)
@@ -128,8 +132,9 @@ def format_prometheus_web_config(cluster: Cluster) -> str:
 
 
 def format_alertmanager_web_config(cluster: Cluster) -> str:
-    """Return the content of Alertmanager's `--web.config.file`. If monitoring is protected, `operator` may log in
-    too.
+    """Return the content of Alertmanager's `--web.config.file`.
+
+    If monitoring is protected, the `operator` user may log in too.
     """
     operator = {OPERATOR: cluster.vault.passwords[OPERATOR]} if cluster.vault and metrics_password(cluster) else {}
     return _format_web_config(cluster, {ALERTS: alerts_password(cluster), **operator})
@@ -151,11 +156,12 @@ def _format_web_config(cluster: Cluster, passwords: dict[str, str]) -> str:
 def _hash_with_bcrypt(owner: str, generated_password: str) -> str:
     """Return the bcrypt hash of a password.
 
-    The salt is made from `owner`, so that every run writes the same file. The cost factor is the lowest, because a
+    The salt is made from `salt_seed`, so that every run writes the same file. The cost factor is the lowest, because a
     generated password cannot be guessed.
     """
     # Imported late, because few commands need it.
     import bcrypt
 
+    # A bcrypt salt has 22 characters. The last one carries only two bits, so it is fixed to a valid value.
     salt = base64.b64encode(hashlib.sha256(owner.encode()).digest(), b"./")[:21] + b"."
     return bcrypt.hashpw(generated_password.encode(), b"$2b$04$" + salt).decode()

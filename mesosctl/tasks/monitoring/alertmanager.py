@@ -2,7 +2,7 @@
 
 It runs on the hosts with the role `monitoring`, but only if the inventory lists receivers for alerts. The functions
 here do not touch a host: they return resources, which describe its desired state, and shell commands that query
-Alertmanager there. `access.metrics_password(cluster)` is non-empty if monitoring is protected with TLS and passwords.
+Alertmanager there. Monitoring is *protected* if it uses TLS and passwords.
 
 For the file formats, see "Configuration" and "HTTPS and authentication" in Alertmanager's documentation.
 """
@@ -53,7 +53,9 @@ class AlertmanagerUnit(NamedTuple):
 
     cluster: str
     program: str
+    """The path of Alertmanager's executable."""
     folder: str
+    """The data directory, `monitoring.data_dir`."""
     flags: tuple[str, ...]
 
 
@@ -108,6 +110,8 @@ def build_error_query(seconds: int) -> str:
 def find_failure_reason(integration: str, errors: Sequence[str]) -> str:
     """Return why the last notification of a kind (`webhook` or `email`) failed, or "" if the log lines do not say."""
     for line in reversed(errors):
+        # A line names the receiver, as in `webhook[0]`. The reason follows after `notify retry canceled…: ` or in
+        # `err="…"`.
         if match := re.search(rf"{integration}\[\d+\](?:: notify retry canceled[^:]*: |.*? err=\")([^;]*)", line):
             return printable(match[1].removesuffix('"').replace('\\"', ""))
     return ""
@@ -151,8 +155,9 @@ def _build_flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
 
 
 def _private_files(cluster: Cluster) -> list[Resource]:
-    """Return the configuration files, which only Alertmanager's group may read. Those that are not needed are
-    removed.
+    """Return the resources that write the configuration files, and remove those that are not needed.
+
+    Only root and Alertmanager's group may read the files.
     """
     mail = cluster.settings(Monitoring).alerts.mail
     contents = {
@@ -192,6 +197,7 @@ def _build_configuration(cluster: Cluster) -> dict[str, Any]:
         "group_wait": "10s",
         "group_interval": "30s",
         "repeat_interval": f"{alerts.repeat}h",
+        # The alert of `mesosctl alert test` is sent at once. The label "..." turns grouping off.
         "routes": [{"matchers": [f"alertname={TEST_ALERT}"], "group_by": ["..."], "group_wait": "1s"}],
     }
 

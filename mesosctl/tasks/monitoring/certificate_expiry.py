@@ -1,9 +1,9 @@
 """Finds out when a cluster's certificates expire, and turns that into warnings with advice on renewing them.
 
 There are three kinds: a host's own certificate (`HOST`), the CA that has signed it (`AUTHORITY`), and the certificates
-that the ingress serves (`INGRESS`). For `mesosctl status`, `build_certificate_query` makes a host print the
-certificates that it has installed, `parse_certificate_answers` parses them, and `report_expiring_certificates` reports
-those that expire soon.
+that the ingress, the cluster's reverse proxy, serves (`INGRESS`). For `mesosctl status`, `build_certificate_query`
+makes a host print the certificates that it has installed, `parse_certificate_answers` parses them, and
+`report_expiring_certificates` reports those that expire soon.
 """
 
 from __future__ import annotations
@@ -69,12 +69,13 @@ def find_earliest_expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
     latest_first = sorted(
         (expiry for chain in chains for expiry in _read_chain_expiries(chain)), key=lambda expiry: -expiry.until
     )
+    # A later item replaces an earlier one of the same kind, so the earliest expiry remains.
     earliest = {expiry.kind: expiry for expiry in latest_first}
     return tuple(earliest[kind] for kind in (HOST, AUTHORITY, INGRESS) if kind in earliest)
 
 
 def _read_chain_expiries(chain: str) -> Iterator[Expiry]:
-    """Yield the expiry of a chain's first certificate and, unless it is the ingress', of each CA above it.
+    """Yield the expiry of a chain's first certificate, and of each CA above it. For the ingress, the CAs are left out.
 
     CAs that have not signed the certificate, directly or indirectly, are ignored, because CA bundles often keep expired
     ones.

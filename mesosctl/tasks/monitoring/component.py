@@ -2,7 +2,8 @@
 
 `COMPONENT`, at the end of the file, hands this to the rest of mesosctl. Most of the module serves `mesosctl status` and
 `doctor`, in three steps. `ask` returns the shell commands that query Prometheus and Alertmanager on one host. `read`
-parses their output into a `PrometheusState`. `judge` combines the states of all monitoring hosts into `Monitored`.
+parses their output into a `PrometheusState`. `judge` combines the states of all monitoring hosts into a
+`MonitoringHealth`.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, select_role_statuses
 
 UNDELIVERED = "alerts-undelivered"
+"""The id of the problem that a host cannot send alerts."""
 QUESTIONS = {
     "prometheus_targets": "query?query=count(up)",
     "prometheus_down": "query?query=count(up==0)",
@@ -59,7 +61,8 @@ class PrometheusState:
 class Monitored:
     """The health of monitoring on all hosts together.
 
-    Firing alerts and targets that are down do not make it unhealthy, because they are problems of the cluster.
+    Firing alerts and targets that are down do not make it unhealthy, because they are problems of the monitored
+    cluster. `targets`, `down` and `alerts` are as in `PrometheusState`.
     """
 
     missing: tuple[str, ...]
@@ -70,6 +73,7 @@ class Monitored:
     down: int = 0
     alerts: tuple[str, ...] = ()
     receivers: int = 0
+    """The number of webhooks and mail configurations to which alerts are sent."""
     undelivering: tuple[str, ...] = ()
     """Hosts whose Alertmanager does not answer, or fails to send alerts."""
 
@@ -78,7 +82,9 @@ class Monitored:
         return not self.missing and not self.undelivering
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the summary that `mesosctl status` prints."""
+        """Return the summary that `mesosctl status` prints. `unasked`, the hosts that did not respond, is not used
+        here.
+        """
         if not self.address:
             return Description("not ready", level="bad", missing=self.missing)
         delivery = [f"alerts go to {plural(self.receivers, 'receiver')}"] if self.receivers else []
@@ -96,7 +102,8 @@ class Monitored:
 def ask(cluster: Cluster, host: Host) -> str:
     """Return the shell commands that query a host's Prometheus and Alertmanager, and print the responses for `read`.
 
-    The shell function `tell` and the variable `$n` are defined in inspection/status.sh.
+    The surrounding script defines `tell KEY VALUE`, which prints the line `$n KEY VALUE`. Each request prints an HTTP
+    response, whose first line is the status and whose last line is the body.
     """
     questions = (
         (key, configuration.build_prometheus_request(cluster, f"/api/v1/{path}")) for key, path in QUESTIONS.items()
@@ -164,6 +171,7 @@ def _parse_response_data(text: str) -> dict[str, Any]:
 
 def _read_count(data: dict[str, Any]) -> int:
     """Return the result of a `count(...)` query, or 0 if nothing was counted."""
+    # The `value` of a sample is the pair [timestamp, number as text].
     return int(data["result"][0]["value"][1]) if data.get("result") else 0
 
 
@@ -216,7 +224,8 @@ COMPONENT = Component(
     title="Monitoring",
     stage="monitoring",
     group="monitoring",
-    # This can be empty, because Ansible applies the monitoring role to every host anyway.
+    # No other step has to remove the service from a host that has lost the role, because Ansible applies its monitoring
+    # role to every host anyway.
     removed_by=(),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Monitoring).data_dir,)),
     entries=Entries(data=programs.DATA_ENTRIES),

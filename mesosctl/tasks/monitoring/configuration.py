@@ -3,8 +3,9 @@
 The named tuples here hold the values for the templates of prometheus.yml and rules.yml. For those formats, see
 "Configuration" and "Alerting rules" in Prometheus' documentation.
 
-`access.metrics_password(cluster)` is non-empty if monitoring is protected with TLS and passwords. "Bundled" refers to
-mesosctl's own implementation of Mesos and Marathon, which unlike Apache Mesos serves metrics in Prometheus' format.
+Monitoring is *protected* if it uses TLS and passwords. "Bundled" refers to mesosctl's own implementation of Mesos and
+Marathon, which unlike Apache Mesos serves metrics in Prometheus' format. `cluster.vault` holds the generated secrets of
+a secured cluster, and is None in any other.
 """
 
 from __future__ import annotations
@@ -34,6 +35,7 @@ from mesosctl.templates import render
 
 FOLDER = "/etc/mesos-prometheus"
 CONFIGURATION, RULES = f"{FOLDER}/prometheus.yml", f"{FOLDER}/rules.yml"
+# These constants, like the next ones, are paths of files. `WEB` is Prometheus' own configuration for TLS and passwords.
 MESOS_PASSWORD, MARATHON_PASSWORD, CA = (
     f"{FOLDER}/{name}" for name in ("mesos-password", "marathon-password", "ca.pem")
 )
@@ -82,6 +84,7 @@ class Rules(NamedTuple):
 
     zookeepers: int
     majority: int
+    """How many ZooKeeper servers form a quorum."""
     masters: int
     agents: int
     marathon: str
@@ -130,9 +133,10 @@ def _make_common_jobs(cluster: Cluster) -> tuple[Job, ...]:
 
 
 def _make_job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics", **secured: str) -> Job:
-    """Return a job that scrapes `hosts`. Only the scheme and the port of `url` are used.
+    """Return a job that scrapes `hosts`.
 
-    `secured` sets the fields `ca`, `username` and `password` of the job.
+    Only the scheme and the port of `url` are used, so it may lack a host, as in `https://:9100`. `security_fields` sets
+    the fields `ca`, `username` and `password` of the job.
     """
     scheme, port = url.partition(":")[0], int(url.rpartition(":")[2])
     targets = tuple(ScrapeTarget(host.name, endpoint(host.address, port)) for host in hosts)

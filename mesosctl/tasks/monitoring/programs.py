@@ -38,16 +38,19 @@ DATA_ENTRIES = (
     "queries.active",
     f"{ALERTMANAGER_DATA}/",
 )
-"""Patterns for the entries that Prometheus and Alertmanager create in `monitoring.data_dir`."""
+"""Shell patterns for the files and directories that Prometheus and Alertmanager create in `monitoring.data_dir`.
+
+`name/` is a directory with all its contents. `name/+file` matches such a directory only if it contains that file.
+"""
 
 
 class Software(NamedTuple):
-    """A program of Prometheus, from a Debian package or from a release."""
+    """Prometheus, Alertmanager or the node exporter, and where it is found if installed from a package or a tarball."""
 
     package: str
     """The name of the Debian package, and of the executable in it."""
     home: str
-    """Where a release is unpacked."""
+    """The directory in which a release tarball is unpacked."""
     released: str
     """The name of the executable in a release tarball."""
 
@@ -99,7 +102,7 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
             "set monitoring.node_exporter and monitoring.prometheus to newer releases",
         )
 
-    # Logins came with version 0.22, and TLS between Alertmanagers with 0.24.
+    # Alertmanager supports passwords since version 0.22. TLS between several Alertmanagers (gossip) needs 0.24.
     is_too_old = is_os_older_than(facts, debian=12, ubuntu=23 if access.gossips(cluster) else 22)
     if sends_alerts and not settings.alertmanager and is_too_old:
         yield Problem(
@@ -146,8 +149,8 @@ def install_software(
         Packages(
             names=(software.package,), manager="apt", proxy=list_package_manager_variables(cluster), notify=(service,)
         ),
-        # Debian starts the package's own service on installation, with default settings and possibly on our port. It is
-        # disabled only if mesosctl has installed the package.
+        # Debian starts the package's own service on installation, with default settings and possibly on our port. That
+        # service is disabled only if mesosctl has installed the package, which the shell function `recorded` tells.
         Command(
             name=f"{package} disabled in favour of {service}",
             check=f"! recorded 'package {package}' || ! systemctl is-enabled --quiet {package}",
@@ -167,5 +170,5 @@ def unit_file(service: str, unit: NamedTuple) -> File:
 
 
 def ready_service(name: str, question: str, status: int, facts: Facts) -> Service:
-    """Return a service that is ready once the shell command `question` prints an HTTP response with this status."""
+    """Return a service that is ready once the shell command `request` prints an HTTP response with this status."""
     return Service(name=name, manager=facts.init, ready=f"{question} | grep -q '^HTTP/.* {status} '")

@@ -63,6 +63,7 @@ class PrometheusUnit(NamedTuple):
 
     cluster: str
     program: str
+    """The path of the executable."""
     port: int = 0
     folder: str = ""
     """The directory in which the program stores metrics, or from which it reads them."""
@@ -79,8 +80,8 @@ class PrometheusUnit(NamedTuple):
 class Questions(NamedTuple):
     """The shell commands with which `mesos-metrics` polls a host's services, and the folder for its results.
 
-    `srvr` and `mntr` send these commands to ZooKeeper. `snapshots` fetch `/metrics/snapshot` from Apache's master and
-    agent.
+    `srvr` and `mntr` send ZooKeeper the four-letter commands of those names. `snapshots` fetch `/metrics/snapshot` from
+    Apache's master and agent.
     """
 
     srvr: str
@@ -90,8 +91,9 @@ class Questions(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources of each monitoring service that a host should run, and remove those that it no longer
-    should.
+    """Return the resources that install the monitoring services that a host should run, and remove the others.
+
+    A service is removed only if mesosctl has enabled it on the host (`facts.enabled`).
     """
     monitored = bool(cluster.with_role(Role.MONITORING))
     desired: list[Resource] = []
@@ -110,8 +112,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _install_node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that install and start the node exporter, with TLS and a password if monitoring is
-    protected.
+    """Return the resources that install and start the node exporter.
+
+    If monitoring is protected, the exporter requires TLS and a password.
     """
     settings = cluster.settings(Monitoring)
     unit = PrometheusUnit(cluster.name, EXPORTER.program(settings.node_exporter), settings.node_port, TEXTFILES)
@@ -184,6 +187,7 @@ def _build_poll_commands(cluster: Cluster, host: Host) -> Questions | None:
     if host.has(Role.ZOOKEEPER):
         srvr, mntr = (zookeeper.build_four_letter_command(cluster, word) for word in ("srvr", "mntr"))
 
+    # Only Apache's masters and agents are polled, because they lack `PROMETHEUS_METRICS`.
     apache = {Role.MASTER: mesos.build_master_metrics_query, Role.AGENT: mesos.build_agent_metrics_query}
     snapshots = tuple(
         ask(cluster, host)

@@ -17,8 +17,8 @@ class WorkloadAlert(NamedTuple):
     minutes: int
     """How long the condition must last before the alert fires.
 
-    It must not exceed 3. A restarted Prometheus begins to count again, and Alertmanager resolves an alert that it has
-    not heard of for 4 minutes.
+    It must not exceed 3. A restarted Prometheus waits this long again before it fires, and Alertmanager meanwhile
+    resolves an alert that it has not heard of for 4 minutes.
     """
     summary: str
     """The alert's text, in Prometheus' template syntax."""
