@@ -40,12 +40,14 @@ GOSSIP_NAME = "mesos-alertmanager"
 
 
 def metrics_password(cluster: Cluster) -> str:
-    """Return the password of the `METRICS` user, or "" if monitoring is not protected.
+    """Return the password of the `METRICS` user, or "" if monitoring is not protected."""
+    wants_protection = cluster.hardening.protect_monitoring and cluster.secure is True
+    return cluster.vault.derive_passwords(METRICS)[0] if cluster.vault and wants_protection else ""
 
-    Many callers use this only to test whether monitoring is protected.
-    """
-    is_protected = cluster.hardening.protect_monitoring and cluster.secure is True
-    return cluster.vault.derive_passwords(METRICS)[0] if cluster.vault and is_protected else ""
+
+def is_protected(cluster: Cluster) -> bool:
+    """Return whether monitoring uses TLS and passwords."""
+    return bool(metrics_password(cluster))
 
 
 def alerts_password(cluster: Cluster) -> str:
@@ -55,7 +57,7 @@ def alerts_password(cluster: Cluster) -> str:
     reach it there too. Such a cluster may have no vault, so the password is derived from the secrets that it guards:
     the webhook URLs and the mail password.
     """
-    if cluster.vault and metrics_password(cluster):
+    if cluster.vault and is_protected(cluster):
         return cluster.vault.derive_passwords(ALERTS)[0]
     receiver_secrets = [secret.reveal() for secret in cluster.settings(Monitoring).secrets]
     return hashlib.sha256(json.dumps([cluster.name, *receiver_secrets]).encode()).hexdigest()[:32]
@@ -63,7 +65,7 @@ def alerts_password(cluster: Cluster) -> str:
 
 def gossips(cluster: Cluster) -> bool:
     """Return whether the Alertmanagers form a gossip cluster, in which they agree on which of them sends each alert."""
-    return bool(metrics_password(cluster)) and len(cluster.with_role(Role.MONITORING)) > 1
+    return is_protected(cluster) and len(cluster.with_role(Role.MONITORING)) > 1
 
 
 def make_gossip_identity(cluster: Cluster) -> str:
@@ -100,12 +102,12 @@ def make_gossip_identity(cluster: Cluster) -> str:
 
 
 def scheme(cluster: Cluster) -> str:
-    return "https" if metrics_password(cluster) else "http"
+    return "https" if is_protected(cluster) else "http"
 
 
 def exporter_files(cluster: Cluster, host: Host) -> list[Resource]:
     """Return the resources that write the node exporter's `FILES`, or remove them if monitoring is not protected."""
-    if not metrics_password(cluster):
+    if not is_protected(cluster):
         return [FileReverted(path=path) for path in FILES]
 
     assert cluster.vault
@@ -136,14 +138,14 @@ def format_alertmanager_web_config(cluster: Cluster) -> str:
 
     If monitoring is protected, the `operator` user may log in too.
     """
-    operator = {OPERATOR: cluster.vault.passwords[OPERATOR]} if cluster.vault and metrics_password(cluster) else {}
+    operator = {OPERATOR: cluster.vault.passwords[OPERATOR]} if cluster.vault and is_protected(cluster) else {}
     return _format_web_config(cluster, {ALERTS: alerts_password(cluster), **operator})
 
 
 def _format_web_config(cluster: Cluster, passwords: dict[str, str]) -> str:
     """Return a web configuration that accepts these users and passwords, and uses TLS if monitoring is protected."""
     document = {
-        **({"tls_server_config": {"cert_file": CERTIFICATE, "key_file": KEY}} if metrics_password(cluster) else {}),
+        **({"tls_server_config": {"cert_file": CERTIFICATE, "key_file": KEY}} if is_protected(cluster) else {}),
         "basic_auth_users": {
             name: _hash_with_bcrypt(f"{cluster.name} {name}", secret) for name, secret in passwords.items()
         },
@@ -153,7 +155,7 @@ def _format_web_config(cluster: Cluster, passwords: dict[str, str]) -> str:
 
 
 @functools.cache
-def _hash_with_bcrypt(owner: str, generated_password: str) -> str:
+def _hash_with_bcrypt(salt_seed: str, generated_password: str) -> str:
     """Return the bcrypt hash of a password.
 
     The salt is made from `salt_seed`, so that every run writes the same file. The cost factor is the lowest, because a
@@ -163,5 +165,5 @@ def _hash_with_bcrypt(owner: str, generated_password: str) -> str:
     import bcrypt
 
     # A bcrypt salt has 22 characters. The last one carries only two bits, so it is fixed to a valid value.
-    salt = base64.b64encode(hashlib.sha256(owner.encode()).digest(), b"./")[:21] + b"."
+    salt = base64.b64encode(hashlib.sha256(salt_seed.encode()).digest(), b"./")[:21] + b"."
     return bcrypt.hashpw(generated_password.encode(), b"$2b$04$" + salt).decode()

@@ -83,9 +83,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         Directory(path=FOLDER, mode="0750", group=access.USER),
         *_private_files(cluster),
         Command(name="valid configuration of Alertmanager", check=f"[ ! -x {amtool} ] || {check}", apply=check),
-        File(path=SCRIPT, content=render(SCRIPT[1:], unit), mode="0755", notify=(SERVICE,)),
+        File(path=SCRIPT, content=render(SCRIPT, unit), mode="0755", notify=(SERVICE,)),
         programs.unit_file(SERVICE, unit),
-        programs.ready_service(SERVICE, build_request(cluster, "/-/ready"), 200, facts),
+        programs.ready_service(SERVICE, build_request(cluster, "/-/ready"), status=200, facts=facts),
     ]
 
 
@@ -97,7 +97,7 @@ def build_request(cluster: Cluster, path: str, body: str = "") -> str:
     credential = make_basic_auth_command(f'"{access.ALERTS}:$(<{configuration.ALERTS_PASSWORD})"')
     port = str(cluster.settings(Monitoring).alerts.port)
     return make_request_command(
-        "127.0.0.1", port, path, tls=bool(access.metrics_password(cluster)), credential=credential, body=body
+        "127.0.0.1", port, path, tls=access.is_protected(cluster), credential=credential, body=body
     )
 
 
@@ -129,9 +129,9 @@ def _build_flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
         f"--config.file={CONFIGURATION}",
         f"--storage.path={settings.data_dir}/{programs.ALERTMANAGER_DATA}",
         f"--web.config.file={WEB}",
-        f"--web.listen-address={'' if access.metrics_password(cluster) else '127.0.0.1'}:{port}",
+        f"--web.listen-address={'' if access.is_protected(cluster) else '127.0.0.1'}:{port}",
     ]
-    if access.metrics_password(cluster):
+    if access.is_protected(cluster):
         flags.append(f"--web.external-url=https://{endpoint(host.address, port)}")
 
     if not access.gossips(cluster):

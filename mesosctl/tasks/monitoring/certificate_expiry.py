@@ -42,14 +42,14 @@ def build_certificate_query(cluster: Cluster) -> str:
         return ingress_query
 
     directory = configuration_directory(cluster)
-    pairs = (
+    file_pairs = (
         (f"{directory}/certificate.pem", f"{directory}/ca.pem"),
         (zookeeper_tls.KEYSTORE, zookeeper_tls.TRUSTSTORE),
     )
     return ingress_query + "".join(
-        f"[ ! -f {sh(own)} ] || tell certificates \"$(sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "
-        f'{sh(own)} {sh(trusted)} 2>/dev/null | base64 -w 0)"\n'
-        for own, trusted in pairs
+        f"[ ! -f {sh(cert)} ] || tell certificates \"$(sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "
+        f'{sh(cert)} {sh(ca)} 2>/dev/null | base64 -w 0)"\n'
+        for cert, ca in file_pairs
     )
 
 
@@ -60,7 +60,8 @@ def parse_certificate_answers(answers: Iterable[str]) -> tuple[Expiry, ...]:
 
 def list_declared_expiries(cluster: Cluster, host: Host) -> tuple[Expiry, ...]:
     """Return the expiries of the certificate that `bootstrap` would install on a host, and of its CA."""
-    authorities = (cluster.mesos.tls and cluster.mesos.tls.ca) or ""
+    tls = cluster.mesos.tls
+    authorities = tls.ca if tls and tls.ca else ""
     return find_earliest_expiries([host.certificate + authorities] if host.certificate else [])
 
 
@@ -89,17 +90,17 @@ def _read_chain_expiries(chain: str) -> Iterator[Expiry]:
     if not certificates:
         return
 
-    signed, *others = certificates
+    current, *others = certificates
     if chain.startswith(INGRESS):
-        yield Expiry(INGRESS, int(signed.not_valid_after_utc.timestamp()))
+        yield Expiry(INGRESS, int(current.not_valid_after_utc.timestamp()))
         return
-    yield Expiry(HOST, int(signed.not_valid_after_utc.timestamp()))
+    yield Expiry(HOST, int(current.not_valid_after_utc.timestamp()))
 
     # Walk up the chain. If a CA has several certificates, the one that lasts longest counts.
-    while issuers := [certificate for certificate in others if certificate.subject == signed.issuer]:
+    while issuers := [certificate for certificate in others if certificate.subject == current.issuer]:
         others = [certificate for certificate in others if certificate not in issuers]
-        signed = max(issuers, key=lambda certificate: certificate.not_valid_after_utc)
-        yield Expiry(AUTHORITY, int(signed.not_valid_after_utc.timestamp()))
+        current = max(issuers, key=lambda certificate: certificate.not_valid_after_utc)
+        yield Expiry(AUTHORITY, int(current.not_valid_after_utc.timestamp()))
 
 
 def report_expiring_certificates(
@@ -110,12 +111,12 @@ def report_expiring_certificates(
     The problem is a warning, or an error once the certificate has expired.
     """
     problems: list[Problem] = []
-    for ending in find_expiring(expiries_by_host, now or datetime.now(UTC)):
-        problem_id = "authority" if ending.kind == AUTHORITY else "certificate"
-        expired_hosts = set(ending.hosts) if ending.has_expired else set()
-        fix = _suggest_fix(cluster, ending.kind, expired_hosts)
-        severity = Severity.ERROR if ending.has_expired else Severity.WARNING
-        problems.append(Problem(problem_id, ending.hosts, ending.message, fix, severity=severity))
+    for expiring in find_expiring(expiries_by_host, now or datetime.now(UTC)):
+        problem_id = "authority" if expiring.kind == AUTHORITY else "certificate"
+        expired_hosts = set(expiring.hosts) if expiring.has_expired else set()
+        fix = _suggest_fix(cluster, expiring.kind, expired_hosts)
+        severity = Severity.ERROR if expiring.has_expired else Severity.WARNING
+        problems.append(Problem(problem_id, expiring.hosts, expiring.message, fix, severity=severity))
     return problems
 
 

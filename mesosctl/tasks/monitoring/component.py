@@ -105,18 +105,20 @@ def ask(cluster: Cluster, host: Host) -> str:
     The surrounding script defines `tell KEY VALUE`, which prints the line `$n KEY VALUE`. Each request prints an HTTP
     response, whose first line is the status and whose last line is the body.
     """
-    questions = (
+    requests = (
         (key, configuration.build_prometheus_request(cluster, f"/api/v1/{path}")) for key, path in QUESTIONS.items()
     )
-    script = "".join(f'tell {key} "$({question} | tail -n 1)"\n' for key, question in questions)
+    script = "".join(f'tell {key} "$({request} | tail -n 1)"\n' for key, request in requests)
     if not alertmanager.runs_on(cluster, host):
         return script
 
-    failures = configuration.build_prometheus_request(cluster, "/api/v1/query?query=mesosctl:failed_notifications!=0")
+    failures_request = configuration.build_prometheus_request(
+        cluster, "/api/v1/query?query=mesosctl:failed_notifications!=0"
+    )
     return script + (
         f'tell alertmanager "{host.name} $({alertmanager.build_request(cluster, "/-/ready")} | head -n 1)"\n'
-        f'tell alertmanager_failures "$({failures} | tail -n 1)"\n'
-        f'{alertmanager.build_error_query(300)} | sed "s/^/$n alertmanager_error /"\n'
+        f'tell alertmanager_failures "$({failures_request} | tail -n 1)"\n'
+        f'{alertmanager.build_error_query(seconds=300)} | sed "s/^/$n alertmanager_error /"\n'
     )
 
 
@@ -124,9 +126,9 @@ def read(answer: PrintedValues) -> PrometheusState:
     """Parse the output of the commands from `ask`."""
     targets, down, alerts = (_parse_response_data(answer.first(key)) for key in QUESTIONS)
     firing = [alert["labels"]["alertname"] for alert in alerts.get("alerts", ()) if alert["state"] == "firing"]
-    host, _, status_line = answer.first("alertmanager").partition(" ")
+    host, _, status_line = answer.first("alertmanager").partition(" ")  # all empty if the host has no Alertmanager
     return PrometheusState(
-        ready=bool(alerts),
+        ready=bool(alerts),  # a Prometheus that is ready answers with {"alerts": […]}, even if the list is empty
         targets=_read_count(targets),
         down=_read_count(down),
         alerts=tuple(sorted(set(firing))),
@@ -184,19 +186,19 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Monitored | None:
     if not statuses:
         return None
 
-    standings = {name: status.standings.get(Role.MONITORING) for name, status in statuses.items()}
-    ready = {name: state for name, state in standings.items() if isinstance(state, PrometheusState) and state.ready}
+    states = {name: status.standings.get(Role.MONITORING) for name, status in statuses.items()}
+    ready = {name: state for name, state in states.items() if isinstance(state, PrometheusState) and state.ready}
     missing = tuple(name for name in statuses if name not in ready)
     if not ready:
         return Monitored(missing=missing, address="")
 
-    name, first = next(iter(ready.items()))
+    name, first_ready = next(iter(ready.items()))
     return Monitored(
         missing=missing,
         address=prometheus_url(cluster, cluster.host(name)),
-        targets=first.targets,
-        down=first.down,
-        alerts=first.alerts,
+        targets=first_ready.targets,
+        down=first_ready.down,
+        alerts=first_ready.alerts,
         receivers=sum(alertmanager.count_receivers(cluster).values()),
         undelivering=tuple(name for name, state in ready.items() if any(find_delivery_problems(state))),
     )

@@ -113,8 +113,8 @@ def files(cluster: Cluster, host: Host) -> list[Resource]:
             else FileReverted(path=path)
             for path in SECRET_FILES
         ),
-        File(path=RULES, content=render(RULES[1:], _make_rule_values(cluster)), notify=notify),
-        File(path=CONFIGURATION, content=render(CONFIGURATION[1:], configuration), notify=notify),
+        File(path=RULES, content=render(RULES, _make_rule_values(cluster)), notify=notify),
+        File(path=CONFIGURATION, content=render(CONFIGURATION, configuration), notify=notify),
     ]
 
 
@@ -123,16 +123,18 @@ def _make_common_jobs(cluster: Cluster) -> tuple[Job, ...]:
     """Return the jobs that are the same for every Prometheus: node exporters, Prometheus itself, Mesos and Marathon."""
     settings = cluster.settings(Monitoring)
     servers = cluster.with_role(Role.MONITORING)
-    secured = {"ca": CA, "username": METRICS, "password": METRICS_PASSWORD} if access.metrics_password(cluster) else {}
+    security_fields = (
+        {"ca": CA, "username": METRICS, "password": METRICS_PASSWORD} if access.is_protected(cluster) else {}
+    )
     return (
-        _make_job("node", cluster.hosts, f"{access.scheme(cluster)}://:{settings.node_port}", **secured),
-        _make_job(SERVICE, servers, f"{access.scheme(cluster)}://:{settings.port}", **secured),
+        _make_job("node", cluster.hosts, f"{access.scheme(cluster)}://:{settings.node_port}", **security_fields),
+        _make_job(SERVICE, servers, f"{access.scheme(cluster)}://:{settings.port}", **security_fields),
         *_make_mesos_jobs(cluster),
         *_make_marathon_jobs(cluster),
     )
 
 
-def _make_job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics", **secured: str) -> Job:
+def _make_job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics", **security_fields: str) -> Job:
     """Return a job that scrapes `hosts`.
 
     Only the scheme and the port of `url` are used, so it may lack a host, as in `https://:9100`. `security_fields` sets
@@ -140,7 +142,7 @@ def _make_job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics"
     """
     scheme, port = url.partition(":")[0], int(url.rpartition(":")[2])
     targets = tuple(ScrapeTarget(host.name, endpoint(host.address, port)) for host in hosts)
-    return Job(name, targets, path, tls=scheme == "https", **secured)
+    return Job(name, targets, path, tls=scheme == "https", **security_fields)
 
 
 def _make_alertmanager_job(cluster: Cluster, host: Host) -> Job:
@@ -149,8 +151,9 @@ def _make_alertmanager_job(cluster: Cluster, host: Host) -> Job:
     With protected monitoring, these are all Alertmanagers. Otherwise they listen only on loopback, so it is just the
     one on the same host.
     """
-    port, login = cluster.settings(Monitoring).alerts.port, {"username": access.ALERTS, "password": ALERTS_PASSWORD}
-    if access.metrics_password(cluster):
+    port = cluster.settings(Monitoring).alerts.port
+    login = {"username": access.ALERTS, "password": ALERTS_PASSWORD}
+    if access.is_protected(cluster):
         return _make_job(ALERTMANAGER, cluster.with_role(Role.MONITORING), f"https://:{port}", ca=CA, **login)
     target = ScrapeTarget(host.name, f"127.0.0.1:{port}")
     return Job(ALERTMANAGER, (target,), username=access.ALERTS, password=ALERTS_PASSWORD)
@@ -161,29 +164,29 @@ def _make_mesos_jobs(cluster: Cluster) -> Iterator[Job]:
     if not cluster.can(Capability.PROMETHEUS_METRICS):
         return  # Apache's programs have no metrics for Prometheus
 
-    for name, role, flags_of, address in (
+    for name, role, flags_of, url_of in (
         (mesos.MASTER, Role.MASTER, master_flags, mesos.master_address),
         (mesos.AGENT, Role.AGENT, agent_flags, mesos.agent_address),
     ):
         if not (hosts := cluster.with_role(role)):
             continue
 
-        secured = {"ca": CA} if cluster.mesos.tls and cluster.mesos.tls.ca else {}
+        security_fields = {"ca": CA} if cluster.mesos.tls and cluster.mesos.tls.ca else {}
         requires_login = flags_of(cluster, hosts[0]).get("authenticate_http_readonly") == "true"
         if requires_login and (credential := _mesos_credential(cluster)):
-            secured |= {"username": credential[0], "password": MESOS_PASSWORD}
-        yield _make_job(name, hosts, address(cluster, hosts[0]), "/metrics/prometheus", **secured)
+            security_fields |= {"username": credential[0], "password": MESOS_PASSWORD}
+        yield _make_job(name, hosts, url_of(cluster, hosts[0]), "/metrics/prometheus", **security_fields)
 
 
 def _make_marathon_jobs(cluster: Cluster) -> Iterator[Job]:
     """Yield the job for Marathon, if the cluster has one."""
     if hosts := cluster.with_role(Role.MARATHON):
         credential = _marathon_credential(cluster)
-        secured = {"username": credential[0], "password": MARATHON_PASSWORD} if credential else {}
+        security_fields = {"username": credential[0], "password": MARATHON_PASSWORD} if credential else {}
         if cluster.vault and cluster.marathon.https_only:
-            secured["ca"] = CA
+            security_fields["ca"] = CA
         url = marathon_service.build_url(cluster, hosts[0])
-        yield _make_job(marathon.NAME, hosts, url, "/metrics/prometheus", **secured)
+        yield _make_job(marathon.NAME, hosts, url, "/metrics/prometheus", **security_fields)
 
 
 def _mesos_credential(cluster: Cluster) -> tuple[str, str] | None:
@@ -193,37 +196,43 @@ def _mesos_credential(cluster: Cluster) -> tuple[str, str] | None:
     credential.
     """
     operator = security.find_operator_credential(cluster)
-    return logins.metrics_credential(cluster) or (operator and (operator[0], operator[1].reveal()))
+    if metrics_credential := logins.metrics_credential(cluster):
+        return metrics_credential
+    if not operator:
+        return None
+    principal, secret = operator
+    return principal, secret.reveal()
 
 
 def _marathon_credential(cluster: Cluster) -> tuple[str, str] | None:
     """Return the user name and password with which Prometheus reads Marathon's metrics, or None if it needs none."""
     username, colon, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
-    return (logins.metrics_credential(cluster) or (username, password)) if colon else None
+    if not colon:
+        return None
+    return logins.metrics_credential(cluster) or (username, password)
 
 
 def _build_secret_files(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]:
     """Return the content of each password and CA file that the jobs refer to, and of the web configuration, by path."""
-    mesos_credential, marathon_credential, tls = (
-        _mesos_credential(cluster),
-        _marathon_credential(cluster),
-        cluster.mesos.tls,
-    )
+    mesos_credential = _mesos_credential(cluster)
+    marathon_credential = _marathon_credential(cluster)
+    tls = cluster.mesos.tls
     contents = {
         MESOS_PASSWORD: mesos_credential[1] if mesos_credential else "",
         MARATHON_PASSWORD: marathon_credential[1] if marathon_credential else "",
-        CA: (tls and tls.ca) or "",
+        CA: tls.ca if tls and tls.ca else "",
         METRICS_PASSWORD: access.metrics_password(cluster),
         ALERTS_PASSWORD: access.alerts_password(cluster),
     }
 
     used_paths = {path for job in jobs for path in (job.password, job.ca)}
-    web = {WEB: access.format_prometheus_web_config(cluster)} if access.metrics_password(cluster) else {}
+    web = {WEB: access.format_prometheus_web_config(cluster)} if access.is_protected(cluster) else {}
     return {path: content for path, content in contents.items() if path in used_paths} | web
 
 
 def _make_rule_values(cluster: Cluster) -> Rules:
     members = len(cluster.with_role(Role.ZOOKEEPER))
+    has_workload_metrics = cluster.can(Capability.PROMETHEUS_METRICS) and cluster.with_role(Role.MARATHON)
     return Rules(
         zookeepers=members,
         majority=majority(members),
@@ -234,17 +243,13 @@ def _make_rule_values(cluster: Cluster) -> Rules:
         least_free_bytes=LEAST_FREE_MB * 10**6,
         notice_days=NOTICE.days,
         sends_alerts=cluster.settings(Monitoring).alerts.has_receivers,
-        workload_alerts=WORKLOAD_ALERTS
-        if cluster.can(Capability.PROMETHEUS_METRICS) and cluster.with_role(Role.MARATHON)
-        else (),
+        workload_alerts=WORKLOAD_ALERTS if has_workload_metrics else (),
     )
 
 
 def build_prometheus_request(cluster: Cluster, path: str) -> str:
     """Return a shell command that requests `path` from the host's Prometheus and prints the response."""
-    credential = (
-        make_basic_auth_command(f'"{METRICS}:$(<{METRICS_PASSWORD})"') if access.metrics_password(cluster) else ""
-    )
+    credential = make_basic_auth_command(f'"{METRICS}:$(<{METRICS_PASSWORD})"') if access.is_protected(cluster) else ""
     return make_request_command(
         "127.0.0.1", str(cluster.settings(Monitoring).port), path, tls=bool(credential), credential=credential
     )

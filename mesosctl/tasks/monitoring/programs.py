@@ -75,26 +75,22 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
     # A program without a tarball has to come from apt.
     settings = cluster.settings(Monitoring)
-    releases = {"monitoring.node_exporter": settings.node_exporter}
+    tarballs = {"monitoring.node_exporter": settings.node_exporter}
     if host.has(Role.MONITORING):
-        releases["monitoring.prometheus"] = settings.prometheus
+        tarballs["monitoring.prometheus"] = settings.prometheus
     sends_alerts = host.has(Role.MONITORING) and settings.alerts.has_receivers
     if sends_alerts:
-        releases["monitoring.alertmanager"] = settings.alertmanager
-    missing = [key for key, tarball in releases.items() if not tarball]
-    if missing and facts.package_manager != "apt":
+        tarballs["monitoring.alertmanager"] = settings.alertmanager
+    keys_without_tarball = [key for key, tarball in tarballs.items() if not tarball]
+    if keys_without_tarball and facts.package_manager != "apt":
         yield Problem(
             "monitoring-package",
             (host.name,),
             f"there are no packages of Prometheus for {facts.os_id or 'this system'}",
-            f"set these in the inventory: {' and '.join(missing)}, each with location and sha256",
+            f"set these in the inventory: {' and '.join(keys_without_tarball)}, each with location and sha256",
         )
 
-    if (
-        access.metrics_password(cluster)
-        and not settings.node_exporter
-        and is_os_older_than(facts, debian=11, ubuntu=22)
-    ):
+    if access.is_protected(cluster) and not settings.node_exporter and is_os_older_than(facts, debian=11, ubuntu=22):
         yield Problem(
             "monitoring-package",
             (host.name,),
@@ -166,9 +162,9 @@ def unit_path(service: str) -> str:
 def unit_file(service: str, unit: NamedTuple) -> File:
     """Return a service's systemd unit file, rendered from its template with the values in `unit`."""
     path = unit_path(service)
-    return File(path=path, content=render(path[1:], unit), notify=(service,))
+    return File(path=path, content=render(path, unit), notify=(service,))
 
 
-def ready_service(name: str, question: str, status: int, facts: Facts) -> Service:
+def ready_service(name: str, request: str, status: int, facts: Facts) -> Service:
     """Return a service that is ready once the shell command `request` prints an HTTP response with this status."""
-    return Service(name=name, manager=facts.init, ready=f"{question} | grep -q '^HTTP/.* {status} '")
+    return Service(name=name, manager=facts.init, ready=f"{request} | grep -q '^HTTP/.* {status} '")

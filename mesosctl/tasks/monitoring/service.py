@@ -53,9 +53,11 @@ from mesosctl.templates import render
 
 TITLE = "Monitoring"
 
-NODE_EXPORTER, ASKER = "mesos-node-exporter", "mesos-metrics"
+NODE_EXPORTER = "mesos-node-exporter"
+POLLER = "mesos-metrics"
 CERTIFICATES = f"{TEXTFILES}/certificates.prom"
-SCRIPT = f"/usr/local/sbin/{ASKER}"
+"""The file of metrics with the expiry dates of the host's certificates."""
+SCRIPT = f"/usr/local/sbin/{POLLER}"
 
 
 class PrometheusUnit(NamedTuple):
@@ -97,13 +99,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """
     monitored = bool(cluster.with_role(Role.MONITORING))
     desired: list[Resource] = []
-    for service, is_expected, build_resources, files in (
+    for service, should_run, build_resources, files in (
         (NODE_EXPORTER, monitored, _install_node_exporter, (CERTIFICATES, *access.FILES)),
-        (ASKER, monitored and _build_poll_commands(cluster, host) is not None, _install_metrics_poller, (SCRIPT,)),
+        (POLLER, monitored and _build_poll_commands(cluster, host) is not None, _install_metrics_poller, (SCRIPT,)),
         (PROMETHEUS, host.has(Role.MONITORING), _install_prometheus, configuration.FILES),
         (alertmanager.SERVICE, alertmanager.runs_on(cluster, host), alertmanager.resources, alertmanager.FILES),
     ):
-        if is_expected:
+        if should_run:
             desired += build_resources(cluster, host, facts)
         elif service in facts.enabled:
             desired.append(ServiceRemoved(name=service, manager=facts.init))
@@ -121,11 +123,11 @@ def _install_node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[R
     unit = unit._replace(services=(ZOOKEEPER.service, MARATHON.service))  # the template adds those named mesos-*
     if not settings.node_exporter:
         unit = unit._replace(mounts_flag=_choose_mounts_flag(facts))
-    if access.metrics_password(cluster):
+    if access.is_protected(cluster):
         unit = unit._replace(web=f"{_choose_web_flag(settings.node_exporter, facts)}={access.EXPORTER_WEB}")
 
     # Only Prometheus has the password, so a protected exporter counts as ready when it answers 401.
-    question = make_request_command("127.0.0.1", str(settings.node_port), "/", tls=bool(unit.web))
+    request = make_request_command("127.0.0.1", str(settings.node_port), "/", tls=bool(unit.web))
     return [
         *install_software(EXPORTER, settings.node_exporter, NODE_EXPORTER, cluster, facts),
         Account(name=USER, home="/var/lib/prometheus"),
@@ -133,7 +135,7 @@ def _install_node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[R
         _certificate_metrics(cluster, host),
         *access.exporter_files(cluster, host),
         unit_file(NODE_EXPORTER, unit),
-        ready_service(NODE_EXPORTER, question, 401 if unit.web else 200, facts),
+        ready_service(NODE_EXPORTER, request, status=401 if unit.web else 200, facts=facts),
     ]
 
 
@@ -172,12 +174,12 @@ def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
 
 def _install_metrics_poller(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources of the service `mesos-metrics`: its script, its unit, and the running service."""
-    questions = _build_poll_commands(cluster, host)
-    assert questions
+    commands = _build_poll_commands(cluster, host)
+    assert commands
     return [
-        File(path=SCRIPT, content=render(SCRIPT[1:], questions), mode="0755", notify=(ASKER,)),
-        unit_file(ASKER, PrometheusUnit(cluster.name, SCRIPT, folder=TEXTFILES)),
-        Service(name=ASKER, manager=facts.init),
+        File(path=SCRIPT, content=render(SCRIPT, commands), mode="0755", notify=(POLLER,)),
+        unit_file(POLLER, PrometheusUnit(cluster.name, SCRIPT, folder=TEXTFILES)),
+        Service(name=POLLER, manager=facts.init),
     ]
 
 
@@ -188,10 +190,10 @@ def _build_poll_commands(cluster: Cluster, host: Host) -> Questions | None:
         srvr, mntr = (zookeeper.build_four_letter_command(cluster, word) for word in ("srvr", "mntr"))
 
     # Only Apache's masters and agents are polled, because they lack `PROMETHEUS_METRICS`.
-    apache = {Role.MASTER: mesos.build_master_metrics_query, Role.AGENT: mesos.build_agent_metrics_query}
+    query_builders = {Role.MASTER: mesos.build_master_metrics_query, Role.AGENT: mesos.build_agent_metrics_query}
     snapshots = tuple(
-        ask(cluster, host)
-        for role, ask in apache.items()
+        build_query(cluster, host)
+        for role, build_query in query_builders.items()
         if host.has(role) and not cluster.can(Capability.PROMETHEUS_METRICS)
     )
 
@@ -203,8 +205,9 @@ def _install_prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
     settings = cluster.settings(Monitoring)
     program = SERVER.program(settings.prometheus)
     promtool = f"{program.rpartition('/')[0]}/promtool"
-    web = f"--web.config.file={configuration.WEB}" if access.metrics_password(cluster) else ""
+    web = f"--web.config.file={configuration.WEB}" if access.is_protected(cluster) else ""
     check = f"{promtool} check config {configuration.CONFIGURATION}"
+    service = ready_service(PROMETHEUS, build_prometheus_request(cluster, "/-/ready"), status=200, facts=facts)
 
     return [
         *install_software(SERVER, settings.prometheus, PROMETHEUS, cluster, facts),
@@ -232,6 +235,7 @@ def _install_prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
                 web=web,
             ),
         ),
-        # It is not started here. `start-cluster` starts it after its targets, which it would otherwise report as down.
-        replace(ready_service(PROMETHEUS, build_prometheus_request(cluster, "/-/ready"), 200, facts), start=False),
+        # Prometheus is not started here, because it would report its targets as down. `start-cluster` starts it after
+        # them.
+        replace(service, start=False),
     ]
