@@ -14,16 +14,16 @@ from typing import NamedTuple
 DEFAULT_HEADROOM = 0.1
 """The default of the agent's `gc_disk_headroom`: the fraction of each disk that it tries to keep free."""
 MARGIN = 0.1
-"""A disk counts as filling once the free fraction is less than this far above its headroom."""
+"""A disk counts as FILLING once its free fraction is below the headroom plus this margin."""
 YOUNG_TRASH_SECONDS = 86400.0
 """Until it is this old, an entry in the trash is deleted only if the disk is FULL, and not if it is merely SHORT."""
 COPY_PREFIX = "mesosctl-copy-"
 """The name prefix of a folder in DISK/volumes that holds the copy of a volume during a backup or an export."""
 
 TOO_FULL = "may be deleted at once: the disk is too full to keep a trash"
-"""What a plan prints on a full disk, instead of promising that the data is kept in the trash.
+"""What a command prints before it destroys a volume on a full disk, instead of promising that the trash keeps it.
 
-The agent first deletes things that are cheaper to lose, but they may not be enough.
+The agent first deletes things that are cheaper to lose than the trash, but that may not free enough space.
 """
 
 
@@ -104,7 +104,7 @@ class DiskSpace(NamedTuple):
         return self.free_bytes - round(headroom * self.total_bytes)
 
     def room_until_filling(self, headroom: float) -> int:
-        """Return how many bytes can be written before the disk is filling."""
+        """Return how many bytes can be written before the pressure becomes FILLING."""
         return self.room(headroom + MARGIN)
 
     def room_until_full(self) -> int:

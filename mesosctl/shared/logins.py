@@ -1,6 +1,6 @@
 """Reads and writes the file that lists a cluster's user accounts, and hashes and verifies their passwords.
 
-The toolkit writes the file. Masters, agents and Marathon read it from the path in their flag `--logins`:
+mesosctl installs the file on the hosts. Masters, agents and Marathon read it from the path in their flag `--logins`:
 
     {"logins": [{"name": "ci", "kind": "deploy", "groups": ["/shop"], "hashes": ["pbkdf2-sha256$600000$…$…"]}]}
 
@@ -33,12 +33,13 @@ class LoginEntry(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown
     name: str
     kind: LoginKind
     groups: tuple[str, ...] = ()
-    """For `deploy`: the Marathon groups that it may change, such as `/shop`."""
+    """For the kind `deploy`: the Marathon groups that the account may change, such as `/shop`."""
     host: str | None = None
-    """For `agent`: the only hostname under which it may register."""
+    """For the kind `agent`: the only hostname under which the agent may register."""
     hashes: tuple[str, ...] = ()
-    """The hashes of its valid passwords: several during a password change, none if the password is in
-    `--credentials`.
+    """The hashes of the account's valid passwords.
+
+    There are several during a password change, and none if the password is in the server's `--credentials` file.
     """
 
     def covers(self, path: str) -> bool:

@@ -27,7 +27,7 @@ log = logging.getLogger(__name__)
 BUDGET_SECONDS = 0.005
 """The CPU time that one match may take. An ordinary one takes microseconds."""
 MOST_ADDED_PARTS = 2000
-"""The most parts by which an expression may grow when its repetitions are expanded."""
+"""How many parts (see `PatternSize`) an expression may have beyond its length, once its repetitions are expanded."""
 _COSTLY_SECONDS = 0.0001
 """A match that takes longer than this has its outcome cached."""
 _MOST_REMEMBERED = 2**17
@@ -52,8 +52,9 @@ class MatchOutcome(Enum):
     MATCH = auto()
     MISMATCH = auto()
     UNDECIDED = auto()
-    """The match ran out of time, or the expression is unusable. This satisfies neither a LIKE nor an UNLIKE
-    constraint.
+    """The match ran out of time, or the expression is unusable.
+
+    This satisfies neither a LIKE nor an UNLIKE constraint.
     """
 
 
@@ -156,6 +157,7 @@ def _measure_sequence(sequence: Any) -> PatternSize:
     atoms = parts = 0
     for operator, argument in sequence:
         inner = [_measure_sequence(child) for child in _find_subpatterns(argument)]
+        # A node without subpatterns is an atom. The argument of a character set (`IN`) lists its members.
         if not inner:
             atoms += 1
             parts += len(argument) if operator is _parser.IN else 1

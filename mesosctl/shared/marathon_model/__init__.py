@@ -1,15 +1,16 @@
 """Marathon's model of apps, pods and groups, with the code that reads, validates, compares and writes definitions.
 
-Both the toolkit and the runtime's Marathon use this package, and it imports neither. It has no clock and does no I/O.
+Both mesosctl's commands (the toolkit) and its own Marathon server (in the runtime) use this package, and it imports
+neither. It has no clock and does no I/O.
 
 - `parse_…` and `update_…` read JSON, and raise InvalidJson if it does not have the form of a definition.
 - `validate…` find what is wrong with a definition.
 - `admit` does both, and also refuses the fields that would have no effect (see `field_table.py`).
 - `…_json` produce the JSON that clients read.
 
-A change to the tree of groups is a list of edits (`edits.py`). `review.py` judges it without making it: it reports
-likely mistakes (`mistakes/`) and what would follow (`consequences.py`). Marathon does that for a dry run. For a
-Marathon that has no dry runs, the toolkit does it itself, in `preview.py`.
+A change to the tree of groups is a list of edits (`edits.py`). `review.py` judges a change without making it: it
+reports likely mistakes (`mistakes/`) and what would follow (`consequences.py`). Marathon makes this review for a dry
+run. If a Marathon has no dry runs, the toolkit makes the review itself, in `preview.py`.
 """
 
 import importlib.util

@@ -1,11 +1,15 @@
 """Decides whether Marathon accepts the definition of an app or a pod.
 
-Start with `admit`. A definition must be valid, and must not ask for anything that would not be done: neither a field
-that `field_table.py` marks as refused, nor a value that could not work in this cluster. The module also finds unknown
-fields, so that clients can be warned of them.
+Start with `admit`. A definition must be valid, and must not ask for anything that would not be done. So it must have no
+unsupported field, and no value that could not work in this cluster. The module also finds unknown fields, so that
+clients can be warned of them.
 
-Such a problem is tolerated in a change if the stored definition already has it. So an app that an earlier release
-accepted can still be scaled, restarted and rolled back.
+The "field table" (`field_table.py`) gives each known field a `Treatment`: it is `Implemented`, `Ignored` without harm,
+unsupported (`RefusedField`), or may name only Marathon's own Mesos role (`OwnRole`). There is a table for each `Kind`
+of definition: "app", "pod" or "group". A `RunSpec` is an app or a pod.
+
+An unsupported field or an unworkable value is tolerated in a change if the stored definition already has it. So an app
+that an earlier release accepted can still be scaled, restarted and rolled back.
 """
 
 from __future__ import annotations
@@ -65,8 +69,9 @@ class Setup(msgspec.Struct, frozen=True):
     network_name: str | None = None
     """`--default_network_name`."""
     features: tuple[str, ...] = ()
-    """The Mesos role in which Marathon runs its tasks."""
+    """`--enable_features`."""
     role: str = "*"
+    """The Mesos role in which Marathon runs its tasks."""
     apache_mesos: bool = False
     """Whether the agents are those of Apache Mesos, whose own containerizer supports images and networks."""
     reserves: bool = True
@@ -75,7 +80,10 @@ class Setup(msgspec.Struct, frozen=True):
     """Whether Marathon can store secrets, which requires `--secret_keys`."""
     limits: ServerLimits = ServerLimits()
     restores_apps: bool = False
-    """Whether Marathon reads the label `NEVER_ROOT`, and can rename instances. Releases before 0.6 do neither."""
+    """Whether Marathon has what restoring apps from a backup needs. Releases before 0.6 do not.
+
+    It must read the label `MESOSCTL_NEVER_ROOT`, and be able to rename instances.
+    """
 
 
 class StrayField(NamedTuple):
@@ -121,6 +129,7 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
     invalid = validate_pod(spec, features=features) if isinstance(spec, Pod) else validate_app(spec, features=features)
     if invalid or refused:
         raise ValidationError(*invalid, *refused)
+    # Record whether the JSON explicitly asks for the default upgrade strategy, which the parsed fields do not show.
     return with_strategy_noted(spec, raw, old)
 
 
@@ -163,6 +172,7 @@ def find_unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[S
     for steps, value, node in _find_unimplemented_fields(raw, _build_field_tree(kind), ()):
         name = str(steps[-1].key)
         if node is None and not name.startswith(COMMENTS):
+            # The first step is always a field's name, so this begins with a dot, which is dropped below.
             path = "".join(f"[{step.key}]" if isinstance(step.key, int) else f".{step.key}" for step in steps)
             yield StrayField(
                 path=prefix + path[1:],
@@ -253,11 +263,13 @@ def _find_unimplemented_fields(
     Each result has the path to the field, its value, and its node in the table, which is None for an unknown field.
     `node` and `steps` are the node of `value` and the path to it.
     """
+    # A list adds no level to the table, so its items have the list's node. A list directly in a list is not searched.
     if isinstance(value, list) and steps and isinstance(steps[-1].key, str):
         for index, item in enumerate(value):
             yield from _find_unimplemented_fields(item, node, (*steps, _Step(index, value, node)))
     elif isinstance(value, dict):
         for name, item in value.items():
+            # In the table, `*` stands for any name, as in `labels.*`.
             child = node.children.get(name) or node.children.get("*")
             if child is None or not isinstance(child.treatment, Implemented):
                 yield (*steps, _Step(name, value, node)), item, child
@@ -271,7 +283,7 @@ def _format_pointer(steps: tuple[_Step, ...]) -> str:
 
 
 def _is_empty(value: object, depth: int = 0) -> bool:
-    """Whether a value asks for nothing: it is false, empty, or an object of such values."""
+    """Whether a value asks for nothing: it is false, empty, or an object of such values, at most three levels deep."""
     if isinstance(value, dict) and depth < 3:
         return all(_is_empty(item, depth + 1) for item in value.values())
     return not value

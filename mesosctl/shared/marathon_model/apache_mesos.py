@@ -4,7 +4,8 @@ Clusterd is a fork of Apache Mesos. Each entry of the table `DIFFERENCES` has a 
 of a definition, and a text that says what happens. Marathon's refusals, the warnings of `app apply`, the plan for
 moving a cluster to Apache Mesos, and docs/reference/apache-differences.md are all made from this table.
 
-In this module, a "command" is an app that does not have a container of the type DOCKER.
+A "command app" is an app that does not have a container of the type DOCKER. The texts for users call it just "a
+command". A `RunSpec` is the definition of an app or a pod.
 """
 
 from __future__ import annotations
@@ -63,7 +64,11 @@ class Difference(NamedTuple):
     """What happens, in the words of the message to the user."""
     fix: str = ""
     code: Code | None = None
-    """The code of the finding in `app apply`. It is None if nearly every app is affected, or if the `Site` decides."""
+    """The code of the warning that `mesosctl app apply` prints for this difference.
+
+    It is None if there is no warning: because nearly every app is affected, or because the difference depends on the
+    `Site`, which Marathon does not know.
+    """
 
     def __str__(self) -> str:
         return f"{self.what}; {self.fix}" if self.fix else self.what
@@ -103,12 +108,13 @@ def _find_secrets_in_docker(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _find_secrets_of_own_executor(spec: RunSpec, site: Site) -> Iterable[str]:
+    # `//cmd` is Marathon's name for the default executor.
     has_own_executor = isinstance(spec, App) and spec.executor not in ("", "//cmd")
     return _find_secret_variables(spec) if has_own_executor and not _is_in_docker(spec) else ()
 
 
 def _find_secrets_of_command(spec: RunSpec, site: Site) -> Iterable[str]:
-    """Find the secrets of a command, which the agent passes to the executor as an argument that everybody can see.
+    """Find the secrets of a command app. The agent passes them to the executor as an argument that anybody can see.
 
     Pods are not affected, because they have a different executor.
     """
@@ -156,7 +162,7 @@ An `exec` with only a redirection does not count, because it does not replace th
 
 
 def _find_commands_missing_signals(spec: RunSpec, site: Site) -> Iterable[str]:
-    """Find the shell commands that do not pass the signal to stop on to the program that they start."""
+    """Find the shell lines, in any app or pod, that do not pass SIGTERM on to the program that they start."""
     if isinstance(spec, App):
         commands = {"/cmd": spec.cmd}
     else:
@@ -180,6 +186,7 @@ def _find_docker_app(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _find_command_or_pod(spec: RunSpec, site: Site) -> Iterable[str]:
+    """Find a command app or a pod."""
     return () if _is_in_docker(spec) else _WHOLE_DEFINITION
 
 
@@ -205,7 +212,10 @@ def _find_unprovisioned_image(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _find_uses_of_names(spec: RunSpec, site: Site) -> Iterable[str]:
-    """Find the labels that define VIPs. Without any, report the whole definition if it mentions a cluster DNS name."""
+    """Find the labels that define virtual IPs (VIPs).
+
+    Without any, report the whole definition if it mentions one of the cluster's DNS names.
+    """
     vips, _ = vip_labels(spec)
     if vips:
         return dict.fromkeys(f"{port_field(spec, vip.port_index)}/labels" for vip in vips)
@@ -213,6 +223,7 @@ def _find_uses_of_names(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _find_urls_without_ingress(spec: RunSpec, site: Site) -> Iterable[str]:
+    """Find an app whose `HAPROXY_` labels ask for routes, valid or not, in a cluster without the ingress proxy."""
     if site.has_ingress or not isinstance(spec, App) or not has_labels(spec):
         return ()
     exposed = compute_exposure(spec)
@@ -265,6 +276,7 @@ DIFFERENCES = (
         what="an image of the type MESOS needs the agents' flag image_providers",
         fix="use the type DOCKER",
     ),
+    # "Name" means an app's DNS name, which only mesosctl's own Mesos provides.
     Difference(
         concerns="a VIP, or the name of an app",
         fields=_find_uses_of_names,
@@ -273,6 +285,7 @@ DIFFERENCES = (
         fix="use a service port of the ingress",
         code=Code.NO_EFFECT,
     ),
+    # With Apache Mesos, no host gets the role `ingress` by default.
     Difference(
         concerns="labels for the ingress, which is not a default there",
         fields=_find_urls_without_ingress,
@@ -304,6 +317,7 @@ DIFFERENCES = (
         "Docker's parameter `user`",
         code=Code.VOLUME_OWNER,
     ),
+    # The second case is an app that was deployed by an account which may not run tasks as root.
     Difference(
         concerns="a Docker app with `user`, or of a login that may not use root",
         fields=_find_user_ignored_by_docker,
@@ -318,6 +332,7 @@ DIFFERENCES = (
         effect=Effect.MORE_RIGHTS,
         what="the task may use any image that an agent has pulled, and start any number of processes",
     ),
+    # The remedy is to run the app as a pod, whose secrets do not appear in the process list.
     Difference(
         concerns="a secret of a command",
         fields=_find_secrets_of_command,
@@ -326,6 +341,7 @@ DIFFERENCES = (
         fix="those of a pod do not show there",
         code=Code.EXPOSED_SECRET,
     ),
+    # Without `user`, the apps of all Marathon groups share one account, so they are not isolated from each other.
     Difference(
         concerns="a command or a pod without `user`",
         fields=_find_command_without_user,

@@ -24,8 +24,9 @@ TaskLostBehavior = Literal["WAIT_FOREVER", "RELAUNCH_AFTER_TIMEOUT"]
 
 
 class Constraint(msgspec.Struct, array_like=True, frozen=True):
-    """A rule for where instances may run. In JSON it is an array: `["hostname", "UNIQUE"]`, `["rack", "LIKE",
-    "r1"]`.
+    """A rule for where instances may run.
+
+    In JSON it is an array, such as `["hostname", "UNIQUE"]` or `["rack", "LIKE", "r1"]`.
     """
 
     fieldName: str
@@ -284,19 +285,22 @@ class ResourceLimits(msgspec.Struct, frozen=True):
 
 
 class AppVersionInfo(msgspec.Struct, frozen=True, omit_defaults=True):
-    """When the app was last scaled and last changed otherwise, and flags that this Marathon keeps about it."""
+    """When the app was last scaled and last changed otherwise, and flags that mesosctl's Marathon keeps about the
+    app.
+    """
 
     lastScalingAt: str
     lastConfigChangeAt: str
     hashedName: bool = False
-    """Whether the id is too long for a DNS label, and the app never had the truncated name of releases before 0.4.
+    """Whether the app has only the hashed form of its DNS name. It is stored, but not shown to clients.
 
-    It is stored, but not shown to clients.
+    An id that is too long for a DNS label is shortened with a hash. Releases before 0.4 truncated it instead, and an
+    app from that time, for which this is false, keeps the truncated name as well.
     """
     neverRoot: bool = False
     """Whether agents must keep the tasks from running as root.
 
-    It is set when a `deploy` user has given this Docker app a volume or a `user`.
+    It is set when an account with only the right to deploy has given this Docker app a volume or a `user`.
     """
     statesStrategy: bool = False
     """Whether the definition explicitly asks for the default upgrade strategy. It is stored, but not shown."""

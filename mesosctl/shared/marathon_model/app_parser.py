@@ -188,6 +188,7 @@ def parse_app(
     if id not in present:
         return _apply_form(App(id), form, network_name, old=None)
     old = present[id]
+    # `with_volume_names_of` keeps the names under which the old app's persistent volumes are stored.
     return with_volume_names_of(old, _apply_form(_reset_to_defaults(old), form, network_name, old=old))
 
 
@@ -207,8 +208,8 @@ def update_app(old: App, raw: object, *, partial: bool = True, network_name: str
 def _reset_to_defaults(old: App) -> App:
     """Return an app with the id and the versions of `old`, and defaults otherwise, as the base for replacing it.
 
-    It also keeps `maxLaunchDelaySeconds`. Its default was 300 in earlier releases, and the new default must not cause a
-    restart.
+    It also keeps `maxLaunchDelaySeconds`, whose default was 300 in earlier releases. Otherwise the new default would
+    count as a change, and restart the app.
     """
     info = old.versionInfo and msgspec.structs.replace(old.versionInfo, statesStrategy=False)
     return App(old.id, maxLaunchDelaySeconds=old.maxLaunchDelaySeconds, version=old.version, versionInfo=info)
@@ -240,6 +241,7 @@ def _apply_form(start: App, form: AppForm, network_name: str | None, *, old: App
         fields["portDefinitions"] = ports
 
     app = _with_defaults(msgspec.structs.replace(start, **fields), form, network_name)
+    # An app that is labelled as single-instance has another default for `unreachableStrategy`.
     return with_implied_strategy(app, old) if form.unreachableStrategy is None else app
 
 
@@ -411,6 +413,7 @@ def _with_defaults(app: App, form: AppForm, network_name: str | None) -> App:
     if app.healthChecks:
         fields["healthChecks"] = tuple(_with_check_defaults(check, bool(app.ports)) for check in app.healthChecks)
 
+    # A resident app has persistent volumes. Its instances stay on their agents, so it has other default strategies.
     if app.resident:
         fields["residency"] = app.residency or Residency()
         if app.unreachableStrategy == UnreachableStrategy() and form.unreachableStrategy is None:
