@@ -21,7 +21,7 @@ def create_context(*, ca_file: str | Path = "", ca_folder: str = "", ca_pem: str
     set_ca_rules(context)
 
     if ca_file or ca_folder or ca_pem:
-        context.load_verify_locations(ca_file or None, ca_folder or None, ca_pem or None)
+        context.load_verify_locations(cafile=ca_file or None, capath=ca_folder or None, cadata=ca_pem or None)
     else:
         context.load_default_certs()
     return context

@@ -60,7 +60,12 @@ class DiskSpace(NamedTuple):
         """Measure the file system that holds a path. Raises OSError."""
         status = os.statvfs(path)
         usable_blocks = status.f_blocks - status.f_bfree + status.f_bavail
-        return cls(status.f_bavail * status.f_frsize, usable_blocks * status.f_frsize, status.f_favail, status.f_files)
+        return cls(
+            free_bytes=status.f_bavail * status.f_frsize,
+            total_bytes=usable_blocks * status.f_frsize,
+            free_inodes=status.f_favail,
+            total_inodes=status.f_files,
+        )
 
     @property
     def free_part(self) -> float:
@@ -72,9 +77,8 @@ class DiskSpace(NamedTuple):
 
     @property
     def is_fuller_in_inodes(self) -> bool:
-        return _compute_free_fraction(self.free_inodes, self.total_inodes) < _compute_free_fraction(
-            self.free_bytes, self.total_bytes
-        )
+        free_inode_fraction = _compute_free_fraction(self.free_inodes, self.total_inodes)
+        return free_inode_fraction < _compute_free_fraction(self.free_bytes, self.total_bytes)
 
     @property
     def is_full(self) -> bool:

@@ -94,9 +94,10 @@ def hash_password(password: str, salt: bytes, *, generated: bool = False) -> str
 def verify_password(password: str, hashed: str) -> bool:
     """Check a password against a hash. If `is_slow(hashed)`, this takes a fraction of a second."""
     parts = _HASH.fullmatch(hashed)
-    return parts is not None and hmac.compare_digest(
-        _compute_digest(password, bytes.fromhex(parts[2]), int(parts[1])), parts[3]
-    )
+    if parts is None:
+        return False
+    rounds, salt, digest = parts.groups()
+    return hmac.compare_digest(_compute_digest(password, bytes.fromhex(salt), int(rounds)), digest)
 
 
 def is_slow(hashed: str) -> bool:

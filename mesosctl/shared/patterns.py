@@ -16,7 +16,7 @@ import time
 from collections.abc import Iterator
 from enum import Enum, auto
 from functools import lru_cache
-from re import _parser  # type: ignore[attr-defined]  # `re.compile` takes seconds for some character sets
+from re import _parser  # type: ignore[attr-defined]  # Only parses; `re.compile` takes seconds for some character sets.
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 if TYPE_CHECKING:
@@ -90,7 +90,8 @@ def match_whole(pattern: str, text: str) -> MatchOutcome:
 
     if time.thread_time() - began > _COSTLY_SECONDS:
         if len(_slow_outcomes) >= _MOST_REMEMBERED:
-            del _slow_outcomes[next(iter(_slow_outcomes))]
+            oldest = next(iter(_slow_outcomes))
+            del _slow_outcomes[oldest]
         _slow_outcomes[pattern, text] = outcome
     return outcome
 

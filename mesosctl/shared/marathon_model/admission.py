@@ -152,10 +152,10 @@ def find_refused_fields(kind: Kind, raw: object, setup: Setup) -> list[Violation
     refused = []
     for steps, value, node in _find_unimplemented_fields(raw, _build_field_tree(kind), ()):
         match node.treatment if node else None:
-            case RefusedField(message, works_on_apache) if not _is_empty(value) and not (
-                works_on_apache and setup.apache_mesos
-            ):
-                refused.append(Violation(_format_pointer(steps), message))
+            case RefusedField(message, works_on_apache):
+                is_supported_here = works_on_apache and setup.apache_mesos
+                if not _is_empty(value) and not is_supported_here:
+                    refused.append(Violation(_format_pointer(steps), message))
             case OwnRole() if value not in (None, "", "*", setup.role):
                 message = f"is {value}, but all apps and pods run in Marathon's role, {setup.role}; remove it"
                 refused.append(
@@ -183,9 +183,12 @@ def find_unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[S
                 value=value,
             )
 
-    if kind == "group" and isinstance(raw, dict) and prefix.count(".") < 200:
+    # The limit on the depth keeps deeply nested groups from exhausting the stack.
+    group_depth = prefix.count(".")
+    if kind == "group" and isinstance(raw, dict) and group_depth < 200:
         for name in ("apps", "groups"):
-            for index, member in enumerate(raw[name] if isinstance(raw.get(name), list) else ()):
+            members = raw[name] if isinstance(raw.get(name), list) else ()
+            for index, member in enumerate(members):
                 yield from find_unknown_fields(_CONTENTS[name], member, f"{prefix}{name}[{index}].")
 
 
@@ -317,6 +320,7 @@ def _find_unworkable_values(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
 def _check_accepted_roles(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     """Yield a violation if `acceptedResourceRoles` rules out all the resources that Marathon is offered."""
     roles = spec.acceptedResourceRoles
+    # Marathon is offered unreserved resources, and those that are reserved for its role or an ancestor of that role.
     if roles and not any(role == "*" or f"{setup.role}/".startswith(f"{role}/") for role in roles):
         path = "/scheduling/placement/acceptedResourceRoles" if isinstance(spec, Pod) else "/acceptedResourceRoles"
         offered = " or ".join(dict.fromkeys(("*", setup.role)))
@@ -386,7 +390,7 @@ def _check_system_strings(spec: RunSpec) -> Iterator[Violation]:
     if len(encoded) <= _LONGEST_STRING and b"\\u0000" not in encoded:
         return  # No string can be too long or contain NUL. This saves the walk for nearly every definition.
 
-    for path, field, text in _find_system_strings(spec, "", None):
+    for path, field, text in _find_system_strings(spec, path="", field=None):
         if "\0" in text:
             yield Violation(path, "must not contain NUL, which Linux cannot pass on; remove it")
         elif field in _COMMAND_FIELDS and len(text.encode()) > _LONGEST_STRING:

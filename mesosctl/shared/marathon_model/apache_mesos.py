@@ -87,7 +87,9 @@ def find_differences(spec: RunSpec, site: Site = _BEST_SITE) -> Iterator[tuple[s
 
 def find_refused_secrets(spec: RunSpec) -> Iterator[Violation]:
     """Yield a violation for each use of a secret that would not work, or not be safe, with Apache Mesos."""
-    for field, difference in find_differences(spec) if spec.secrets else ():
+    if not spec.secrets:
+        return
+    for field, difference in find_differences(spec):
         if difference.effect is Effect.REFUSED:
             yield Violation(field, f"with Apache Mesos or Clusterd, {difference}")
 

@@ -211,7 +211,8 @@ def _reset_to_defaults(old: App) -> App:
     It also keeps `maxLaunchDelaySeconds`, whose default was 300 in earlier releases. Otherwise the new default would
     count as a change, and restart the app.
     """
-    info = old.versionInfo and msgspec.structs.replace(old.versionInfo, statesStrategy=False)
+    # `statesStrategy` records that the old JSON asked for the default upgrade strategy. The new JSON decides that anew.
+    info = msgspec.structs.replace(old.versionInfo, statesStrategy=False) if old.versionInfo else None
     return App(old.id, maxLaunchDelaySeconds=old.maxLaunchDelaySeconds, version=old.version, versionInfo=info)
 
 
@@ -234,7 +235,8 @@ def _apply_form(start: App, form: AppForm, network_name: str | None, *, old: App
 
     if (networks := _read_networks(form)) is not None:
         fields["networks"] = networks or _HOST
-    container = form.container or (ContainerForm("MESOS") if form.ipAddress else None)
+    # The older `ipAddress` implies a container.
+    container = form.container or (ContainerForm(type="MESOS") if form.ipAddress else None)
     if container is not None:
         fields["container"] = _build_container(container, form)
     if (ports := _read_port_definitions(form)) is not None:
@@ -320,7 +322,8 @@ def _parse_constraints(rows: tuple[tuple[str | None, ...], ...]) -> tuple[Constr
     """
     violations, constraints = [], []
     for index, row in enumerate(rows):
-        words = row[:2] if row[2:] == (None,) else row
+        has_null_value = row[2:] == (None,)
+        words = row[:2] if has_null_value else row
         operator = (words[1] or "").upper() if len(words) > 1 else ""
         if not 2 <= len(words) <= 3:
             violations.append(Violation(f"/constraints({index})", "Each constraint must have either 2 or 3 fields"))
@@ -352,11 +355,10 @@ def _read_networks(form: AppForm) -> tuple[Network, ...] | None:
     else:
         return form.networks
 
-    used_address = address if address and mode != "host" else None
-    name = used_address.networkName if used_address and mode == "container" else None
-    return (
-        msgspec.convert({"mode": mode, "name": name, "labels": used_address.labels if used_address else {}}, Network),
-    )
+    # The labels of `ipAddress` do not apply to the host's network, and its name applies only to the mode `container`.
+    labels = address.labels if address and mode != "host" else {}
+    name = address.networkName if address and mode == "container" else None
+    return (msgspec.convert({"mode": mode, "name": name, "labels": labels}, Network),)
 
 
 def _infer_container_type(form: ContainerForm) -> str:
@@ -450,7 +452,7 @@ def _with_ports(app: App, form: AppForm, network_name: str | None) -> App:
     """
     replace = msgspec.structs.replace
     if app.network == "host":
-        container = app.container and replace(app.container, portMappings=None)
+        container = replace(app.container, portMappings=None) if app.container else None
         ports = app.portDefinitions if app.portDefinitions is not None else (PortDefinition(name="default"),)
         return replace(app, container=container, portDefinitions=ports)
 
