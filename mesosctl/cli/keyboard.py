@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 
 POLL = 0.1
-"""The seconds between two checks of whether the run was interrupted."""
+"""How long `read_secret` waits for input before it checks again whether the command was interrupted."""
 
 Pause = Callable[[], AbstractContextManager[None]]
 """Returns a context manager that takes a live display off the screen while a question is asked."""
@@ -35,7 +35,7 @@ def is_attended() -> bool:
 
 @contextmanager
 def pausing(pause: Pause) -> Iterator[None]:
-    """Register `pause` while the body runs, so that every question in that time is asked inside it."""
+    """Register a live display's `pause` for the `with` block, so that the display is hidden during every question."""
     _pauses.append(pause)
     try:
         yield
@@ -61,6 +61,7 @@ def read_secret(prompt: str, is_interrupted: Callable[[], bool]) -> str:
         terminal.write(os.fsencode(f"{prompt}: "))
         stack.callback(terminal.write, b"\n")
 
+        # File descriptor 0 is standard input, which is the terminal.
         while not is_interrupted() and threading.main_thread().is_alive():
             if select.select([0], [], [], POLL)[0]:
                 return os.read(0, 4096).decode(errors="replace").rstrip("\r\n")

@@ -1,7 +1,7 @@
 """Lays out the lists and tables that commands print.
 
-A table that is too wide for the terminal is folded. When the output goes to a pipe, every row stays on one line,
-because scripts read it.
+A table that is too wide for the terminal is folded. When the output goes to a pipe, `get_line_width` sets no limit, so
+that every row stays on one line for the scripts that read it.
 """
 
 from __future__ import annotations

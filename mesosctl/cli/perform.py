@@ -1,8 +1,10 @@
 """Runs the operations that need no SSH: those on Marathon, and those that only write files on this machine.
 
-An operation is one command's change, split into a plan and its application. The functions here make the plan, show it,
-ask for confirmation, apply it, and show the result. A "view" (`view.py`) does the printing. `Session.perform` does the
-same for operations on hosts.
+An operation is one command's change, split into making a plan and applying it. The functions here make the plan, show
+it, ask for confirmation, apply it, and show the result. A "view" (`view.py`) does the printing. `Session.perform` does
+the same for operations on hosts.
+
+The type variables `P`, `E` and `R` stand for an operation's plan, its progress events, and its result.
 """
 
 from __future__ import annotations
@@ -42,6 +44,7 @@ def perform_on_marathon(
             announce_cluster(connection)
 
         plan = operation.plan(connection)
+        # `refusal` is the error that forbids the operation, if there is one. The plan is shown before it is raised.
         presenter.show_plan(plan, is_refused=plan.refusal is not None)
         if plan.refusal:
             raise plan.refusal

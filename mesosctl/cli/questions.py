@@ -22,6 +22,7 @@ def require_operator(fix: str = "add --yes, or --dry-run") -> None:
     """Raise UsageError unless a person can read the plan and confirm it. `fix` is the advice in that error."""
     if not has_terminal():
         raise UsageError("confirmation needed, but standard input is not a terminal", fix=fix)
+    # `hidden_by` is the format, such as `json`, that is printed instead of the usual text.
     if screen.hidden_by:
         raise UsageError(f"confirmation needed, but --output {screen.hidden_by} shows no plan", fix=fix)
 
@@ -29,8 +30,8 @@ def require_operator(fix: str = "add --yes, or --dry-run") -> None:
 def confirm(question: str, answer: str = "", *, preface: str = "", declined: str = "nothing was changed") -> None:
     """Ask a yes-or-no question, or require the user to type the word `answer` if that is given.
 
-    `preface` is printed first. Any other reply raises RefusedError with the message `declined`. Raises UsageError if
-    nobody can answer.
+    `preface` is printed first. If the user says no, or types another word, RefusedError is raised with the message
+    `declined`. Raises UsageError if nobody can answer.
     """
     require_operator("add --yes")
     echo(preface)
@@ -49,7 +50,10 @@ def add_cluster_name(cluster: str, question: str) -> str:
 
 
 def ask_secret(what: str, *, fix: str, detail: str = "", twice: bool = False) -> str:
-    """Prompt for a secret without showing it. Raises UsageError, with the `fix`, if there is no terminal."""
+    """Prompt for a secret without showing it. Raises UsageError, with the advice `fix`, if there is no terminal.
+
+    The prompt is `what` followed by `detail`, as in "Password of alice" and "at SERVER".
+    """
     if not has_terminal():
         raise UsageError(f"cannot prompt for the {what}: standard input is not a terminal", fix=fix)
     prompt = f"{what[0].upper()}{what[1:]} {detail}".rstrip()

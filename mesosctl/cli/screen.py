@@ -26,13 +26,16 @@ Fields = dict[str, object]
 """The fields of a document. They must not contain a secret that the user has not asked for."""
 
 OWES_DOCUMENT = "mesosctl.owes_document"
-"""The key in click's `meta` for the context of a command that has not yet printed the requested document."""
+"""A key in click's `meta` that is set while a document has been requested but not yet printed.
+
+Its value is the command's click context.
+"""
 
 _UNBREAKABLE = r"(?<=:) mesosctl [^,;]{1,60}$| *(?:`[^`]*`|[^ ])+"
 """Matches a piece of text that is never broken across lines.
 
-That is a mesosctl command after a colon at the end of a line, or a word, in which anything in backticks counts as part
-of the word.
+That is either a mesosctl command that follows a colon and ends the line, or a single word. Anything in backticks counts
+as part of the word, even spaces.
 """
 
 
@@ -125,9 +128,7 @@ def get_line_width(*, err: bool = False) -> int:
 
 
 def wrap_message(text: str, *, err: bool = False) -> str:
-    """Return a message with its long lines wrapped and indented. Lines of quoted source code and diffs are kept
-    whole.
-    """
+    """Return a message with its long lines wrapped and indented. Quoted source code and diffs are not wrapped."""
     lines = text.split("\n")
     wrapped_lines = []
     for line, following in zip(lines, [*lines[1:], ""], strict=True):

@@ -10,15 +10,23 @@ A command such as `bootstrap` (`setup/bootstrap.py`) does three things:
 Operations never print or ask by themselves. They call the methods of `Events`, which the session implements with the
 terminal. A command that only reads has no operation, and uses `Session.run` or `Session.status`.
 
+Words used here
+---------------
+- A *run* is one pass over a set of hosts, with a connection to each and a report. An operation may make several.
+- A *document* is the JSON or YAML that --output asks for.
+- A *control machine* is a machine on which mesosctl runs. Several may manage one cluster.
+- The *servers* are the hosts of ZooKeeper, the masters and Marathon. They store a *record* of the cluster, from which
+  one control machine learns what the others have changed. That is called *catching up*.
+
 Errors and Ctrl-C
 -----------------
 A MesosctlError travels up to `main` (`__init__.py`), which prints it and exits with its code.
 
-Ctrl-C undoes nothing, and the exit code is 130. It takes one of two ways:
+Ctrl-C undoes nothing, and the exit code is 130. What else happens depends on when it comes:
 
 - While hosts work through their steps, it stops that run, and the run's report says `interrupted`. `bootstrap` returns
   that report like any other, so its view prints a summary of what was done until then.
-- At any other time, such as at the question, it travels up to `main` as an exception, and `main` prints
+- At any other time, such as at the confirmation prompt, it travels up to `main` as an exception, and `main` prints
   "mesosctl: interrupted".
 
 Either way the runner releases the locks and completes the audit log. Running the command again continues the work.
@@ -68,8 +76,8 @@ class Session(Events):
     Args:
         inventory: The inventory's file, whose warnings are printed, or a cluster that is already loaded.
         options: The options that all commands on hosts have, such as --limit.
-        stages: The names of stages that --limit accepts, besides hosts and roles.
-        bundle: A file to install from, instead of the bundle that the inventory names.
+        stages: The stages (phases of the installation) whose names --limit accepts, besides hosts and roles.
+        bundle: An archive of software to install from, instead of the one that the inventory names.
         uses_proxy: If False, the proxy's password may be missing.
         copies_secrets: If False, the secrets that are only copied to hosts may be missing.
     """
@@ -111,6 +119,7 @@ class Session(Events):
 
     @property
     def source(self) -> BundleSource | None:
+        """The archive of software that packages come from, or None if the hosts use their own repositories."""
         return self.context.source
 
     def perform(
@@ -157,7 +166,8 @@ class Session(Events):
         """Return the fields that the session adds to the document of --output."""
         fields: Fields = {"cluster": self.cluster.name}
 
-        # A real command may also make a dry run, for its question. Its document lists only the real runs.
+        # A command without --dry-run may also make a dry run, to show its plan before it asks. Its document lists only
+        # the real runs.
         runs = self._dry_run_documents if dry_run else self._real_run_documents
         if runs:
             fields["runs"] = runs
@@ -177,7 +187,7 @@ class Session(Events):
         """Ask the servers what other control machines have changed, and read the inventory again.
 
         Returns the servers' record of the cluster, or None if they were not asked or did not answer. With
-        `only_if_behind` they are asked at most once, and only if this machine can tell that it lacks something.
+        `only_if_behind` they are asked at most once, and only if this machine can tell that it is out of date.
         """
         from mesosctl.inspection.catch_up import catch_up, is_behind
 
@@ -199,9 +209,7 @@ class Session(Events):
             self.reload()
 
     def _create_context(self, cluster: Cluster) -> ClusterReader:
-        """Return the object through which an operation reaches the cluster. It reports to this session as its
-        `Events`.
-        """
+        """Return the object through which an operation reaches the cluster. Its events go to this session."""
         options = self.options
         if self._bundle:
             cluster = replace(cluster, bundle=self._bundle)
@@ -215,9 +223,10 @@ class Session(Events):
     def ask_for_logins(self) -> None:
         """Log in to the selected hosts, so that every password is asked for now, and then turn prompts off.
 
-        This is for a command that forks, because its processes could not share the answers.
+        This is for a command that forks, because its processes could not share the passwords that are typed later.
         """
         prompts = current_prompts()
+        # There is nothing to do if nobody can be asked, and no password was given with -k or -K.
         if not (prompts.terminal or prompts.typed_ahead):
             return
 
@@ -232,8 +241,8 @@ class Session(Events):
     def run(self, action: str) -> Iterator[Run]:
         """Open a read-only `Run` on the selected hosts.
 
-        Ctrl-C ends the body without an exception, so that the command can print what it has learned. The run's report
-        then says `interrupted`.
+        Ctrl-C ends the `with` block without an exception, so that the command can print what it has learned. The run's
+        report then says `interrupted`.
         """
         self.catch_up(only_if_behind=True)
         with replace(self.context, action=action).open_run() as run:
@@ -244,7 +253,9 @@ class Session(Events):
                 run.report.interrupted = True
 
     def look_at_certificates(self) -> None:
-        """Read when the hosts' certificates expire, so that a command without a `run` can warn of it too."""
+        """Read when the hosts' certificates expire, so that a command that does not call `run` can warn of expiry
+        too.
+        """
         with replace(self.context, action="look at").open_run() as run:
             record_certificate_expiry(run)
 
@@ -253,6 +264,7 @@ class Session(Events):
         from mesosctl.inspection.status import gather_status, with_disasters
 
         with self.run("status") as run:
+            # If the cluster is unhealthy, `with_disasters` adds whether ZooKeeper has lost its data or its quorum.
             status = with_disasters(run, gather_status(run))
         if run.report.interrupted:
             raise KeyboardInterrupt
@@ -268,6 +280,9 @@ class Session(Events):
         """
         if status.out_of_date:
             return self.catch_up() is not None
+
+        # A host has a `place` if its address was looked up, instead of being taken from the inventory as it is. Only
+        # such an address can be outdated here.
         if status.is_working or not any(host.place for host in self.cluster.hosts):
             return False
 

@@ -48,9 +48,12 @@ class View(Generic[P, R]):
     diff = False
     """Whether --diff was given."""
     needs_operator: ClassVar[bool] = False
-    """Whether the command fails immediately if nobody could confirm it. Otherwise it fails after showing the plan."""
+    """Whether the command fails at once if it needs a confirmation and nobody is at the terminal to give it.
+
+    Otherwise it fails only after showing the plan.
+    """
     yes_option: ClassVar[str] = "--yes"
-    """The option that skips the question, for the message of that failure."""
+    """The option that skips the confirmation. The error message of that failure recommends it."""
 
     def show_plan(self, plan: P, *, dry_run: bool) -> None:
         """Print what will be done, or in a dry run what would be."""
@@ -80,8 +83,8 @@ class View(Generic[P, R]):
         return {}
 
     def refused_plan(self, refusal: RefusedError) -> P | None:
-        """Return the plan that is attached to a refusal, if any. It is not printed as text, but goes into the
-        document.
+        """Return the plan that a RefusedError carries, if any. It goes into the document, and is not printed as
+        text.
         """
         return None
 
@@ -131,7 +134,7 @@ class Presenter(Generic[P, R]):
 
     @contextmanager
     def reporting_errors(self) -> Iterator[None]:
-        """If the body raises or is interrupted, print the requested document with what is known so far, and raise
+        """If the `with` block raises or is interrupted, print the document with what is known so far, and raise
         again.
         """
         with envelope.reporting_errors(self._collect_fields), closing(self._view):

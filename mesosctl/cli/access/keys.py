@@ -1,7 +1,8 @@
 """Defines the `mesosctl keys` commands, which manage the SSH keys that mesosctl creates for a cluster.
 
 There are two keys. mesosctl logs in to the hosts with the operator's key, and the masters reach the other hosts with
-the nodes' key. This module only parses arguments and prints results. The work is done in `operations/access/keys.py`.
+the nodes' key. This module only parses arguments and prints results. The work is done by the operations in
+`operations/access/keys.py`, and a "view" prints the plan and the result of an operation.
 """
 
 from __future__ import annotations

@@ -1,8 +1,10 @@
 """Defines `mesosctl secure`, which turns on passwords and TLS in a cluster, or rotates its certificates and passwords.
 
 The command does one of three things (`SecureChange`). It turns security on, it rotates with `--rotate`, or it merely
-bootstraps the hosts if the inventory already has `secure: true`. This module only parses arguments and prints results.
-The work is done in `operations/access/secure.py`.
+does what `mesosctl bootstrap` does, if the inventory already has `secure: true`. The outcome is a `Rotated` in all
+three cases.
+
+This module only parses arguments and prints results. The work is done in `operations/access/secure.py`.
 """
 
 from __future__ import annotations
@@ -106,9 +108,7 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         return ExitCode.CHANGES_PENDING if self.dry_run else ExitCode.OK
 
     def document(self, plan: SecurePlan | None, outcome: Rotated | None) -> Fields:
-        """Return the fields for --output. The report of the hosts is included only if the command has run to its
-        end.
-        """
+        """Return the fields for --output. The hosts' report is included only if the command has run to its end."""
         fields: Fields = {"new_keys": self.makes_keys, "runs": [], "change": str(self.change)}
         if self.change is SecureChange.ROTATE:
             fields["hosts_to_restart"] = [host.name for host in self.cluster.hosts]
@@ -138,6 +138,8 @@ def _describe_plan(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> 
         if unrotated := list_unrotated_passwords(cluster):
             echo(f"These will stay valid; replace them yourself: {', '.join(unrotated)}", wrap=True)
         echo("Services will restart one at a time, three times. Tasks will keep running.", wrap=True)
+        # Some distributions of Mesos cannot accept a user's old and new password at the same time. Their tasks cannot
+        # start during the second of the three rounds of restarts.
         if not cluster.can(Capability.TWO_PASSWORDS):
             echo(
                 f"{cluster.mesos_kind.value} accepts one password a login, so no task will start in the second round.",
@@ -146,6 +148,7 @@ def _describe_plan(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> 
     elif change is SecureChange.TURN_ON:
         echo(f"\n{cluster.path.name}: secure: true", wrap=True)
 
+    # Security is being turned on in a cluster whose masters have already been started.
     if plan.is_running:
         echo("Services will restart one at a time, twice (ZooKeeper up to three times).", wrap=True)
         echo("Tasks will keep running.", wrap=True)

@@ -157,6 +157,7 @@ class RemoveUserView(UserView):
     """Prints the plan and the result of `user remove`."""
 
     yes: bool
+    """Whether --yes was given."""
     needs_operator = True
 
     def show_plan(self, plan: UserPlan, *, dry_run: bool) -> None:
@@ -221,6 +222,8 @@ def _show_connection_instructions(cluster: Cluster, name: str, password: str | N
         echo("mesosctl app list")
 
     echo(f"\nThe same login opens the pages: {' and '.join(marathons[:1] + masters[:1])}")
+
+    # If this machine reaches Marathon only through SSH, the URLs above may not work for the new user either.
     routes = Routes(cluster)
     if any(routes.find_way(host) is not Way.DIRECT for host in cluster.with_role(Role.MARATHON)):
         echo(
@@ -231,9 +234,7 @@ def _show_connection_instructions(cluster: Cluster, name: str, password: str | N
 
 
 def _show_failures(report: Report, consequence: str, command: str) -> None:
-    """Print the hosts that a change has not reached, what that means (`consequence`), and the command that finishes
-    it.
-    """
+    """Print the hosts that a change has not reached, the `consequence` of that, and the `command` that finishes it."""
     for name, failure in report.failures.items():
         echo(f"{name}: {failure.cause}: {failure.message}", err=True)
     if report.failures or report.interrupted:
