@@ -77,7 +77,8 @@ def _without_echo() -> Iterator[None]:
     import termios
 
     before, silent = termios.tcgetattr(0), termios.tcgetattr(0)
-    silent[3] = (silent[3] | termios.ICANON) & ~termios.ECHO
+    local_modes = 3  # the index of `lflag` in the list of attributes
+    silent[local_modes] = (silent[local_modes] | termios.ICANON) & ~termios.ECHO
     termios.tcsetattr(0, termios.TCSAFLUSH, silent)
     try:
         yield

@@ -7,6 +7,7 @@ that every row stays on one line for the scripts that read it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import accumulate
 
 from mesosctl.cli.screen import echo, get_line_width, wrap_text
 from mesosctl.support.text import printable
@@ -29,15 +30,17 @@ def format_columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> 
     """
     # Escape control characters and line breaks, so that no cell can fake another row.
     rows = [tuple(printable(cell).replace("\n", r"\n") for cell in row) for row in rows]
-    sizes = [max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True)]
+    widths = [max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True)]
 
+    # The last column of a line needs no gap after it.
     room = get_line_width() + len(GAP)
-    first_line_columns = max(1, sum(sum(sizes[: number + 1]) <= room for number in range(len(sizes))))
-    if fold and first_line_columns < len(sizes):
+    fitting_columns = sum(1 for right_edge in accumulate(widths) if right_edge <= room)
+    first_line_columns = max(1, fitting_columns)
+    if fold and first_line_columns < len(widths):
         first_line_columns = min(first_line_columns, fold)
 
     for row in rows:
-        cells = [cell.ljust(size) for cell, size in zip(row, sizes, strict=True)]
+        cells = [cell.ljust(width) for cell, width in zip(row, widths, strict=True)]
         yield "".join(cells[:first_line_columns]).rstrip()
         if rest := "".join(cells[first_line_columns:]).rstrip():
             yield wrap_text(GAP + rest)

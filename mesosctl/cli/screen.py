@@ -72,7 +72,8 @@ def text_aside() -> Iterator[None]:
 @contextmanager
 def text_hidden_by(output: str) -> Iterator[None]:
     """Hide all text while the body runs, if `output`, the value of --output, asks for a document."""
-    before, screen.hidden_by = screen.hidden_by, "" if output == "text" else output
+    before = screen.hidden_by
+    screen.hidden_by = "" if output == "text" else output
     try:
         yield
     finally:
@@ -134,8 +135,10 @@ def wrap_message(text: str, *, err: bool = False) -> str:
     for line, following in zip(lines, [*lines[1:], ""], strict=True):
         # A quoted source line is recognized by the caret below it, and a line of a diff by its first character.
         is_quoted = following.lstrip(" |").startswith("^") or click.unstyle(line).startswith(("+", "-"))
+        # Continuation lines are indented two columns further, but not beyond column 4 unless the line itself is.
         depth = len(line) - len(line.lstrip(" "))
-        wrapped_lines.append(line if is_quoted else wrap_text(line, min(depth + 2, max(depth, 4)), err=err))
+        indent = min(depth + 2, max(depth, 4))
+        wrapped_lines.append(line if is_quoted else wrap_text(line, indent, err=err))
     return "\n".join(wrapped_lines)
 
 
@@ -152,7 +155,9 @@ def wrap_text(text: str, indent: int = 2, *, err: bool = False) -> str:
     for line in text.split("\n"):
         lines.append("")
         for word in re.findall(_UNBREAKABLE, line):
-            if lines[-1].strip(" →") and len(click.unstyle(lines[-1] + word)) > room:
+            # A line that has only indentation or an arrow so far is not ended, even if the word is too long for it.
+            has_text = lines[-1].strip(" →")
+            if has_text and len(click.unstyle(lines[-1] + word)) > room:
                 lines.append(" " * indent + word.lstrip())
             else:
                 lines[-1] += word

@@ -85,8 +85,10 @@ class KeyRotationView(ReportView[Plan, RotatedKeys]):
             return
 
         failed = host_list(report.failures, NAMES_SHOWN)
-        if outcome.adopted:
-            # This failure means that an old key is still in a line that mesosctl does not manage, and will not delete.
+        are_new_keys_in_use = outcome.adopted
+        if are_new_keys_in_use:
+            # KEY_ACCEPTED means that a host still has an old key in a line of authorized_keys that mesosctl does not
+            # manage, and will not delete.
             only_unmanaged_lines_remain = all(failure.cause == KEY_ACCEPTED for failure in report.failures.values())
             last_step = "delete those lines, and check with" if only_unmanaged_lines_remain else "run"
             self.session.warn(

@@ -100,7 +100,8 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         if self.exit_code(plan, outcome) is ExitCode.OK:
             for line in format_login_hints(replace(self.cluster, secure=True)):
                 echo(line, wrap=True)
-            echo(f"\nNext: {EXPORT if self.makes_keys and not self.dry_run else 'mesosctl status'}", wrap=True)
+            has_new_keys = self.makes_keys and not self.dry_run
+            echo(f"\nNext: {EXPORT if has_new_keys else 'mesosctl status'}", wrap=True)
 
     def exit_code(self, plan: SecurePlan, outcome: Rotated | None) -> ExitCode:
         if report := self._get_report(plan, outcome):

@@ -78,10 +78,10 @@ def add(
     read-only access, without environment values. A generated password is shown once; only its hash is stored. Exits
     with 1 if a host did not get the login.
     """
-    chosen = sys.stdin.read().rstrip("\r\n") if password_stdin else None
-    operation = AddUser(name=name, level=level, groups=groups, chosen=chosen, may_replace=replace)
+    chosen_password = sys.stdin.read().rstrip("\r\n") if password_stdin else None
+    operation = AddUser(name=name, level=level, groups=groups, chosen=chosen_password, may_replace=replace)
     session = Session(inventory, options, uses_proxy=False)
-    view = AddUserView(session, None if password_stdin else operation.password)
+    view = AddUserView(session, generated_password=None if password_stdin else operation.password)
     return session.perform(operation, view, yes=yes, dry_run=dry_run)
 
 
@@ -180,9 +180,10 @@ def list_(inventory: Path, options: RunOptions) -> ExitCode:
     """List the users, including those added from other control machines."""
     session = Session(inventory, options, uses_proxy=False)
     users = [account for account in fetch_current_users(session.context) if account.is_active]
+
     if users:
         rows = (
-            (account.name, account.level, " ".join(account.groups), account.changed[:16].replace("T", " "))
+            (account.name, account.level, " ".join(account.groups), _format_to_minute(account.changed))
             for account in users
         )
         print_table([("NAME", "LEVEL", "GROUPS", "CHANGED (UTC)"), *rows])
@@ -190,9 +191,16 @@ def list_(inventory: Path, options: RunOptions) -> ExitCode:
         echo(f"{session.cluster.name} has no users, which need the bundled runtime")
     else:
         echo(f"{session.cluster.name} has no users. Add one: mesosctl user add NAME --level LEVEL")
+
+    # `conclude` prints these fields if --output asks for JSON or YAML.
     return conclude(
         ExitCode.OK, lambda: {"cluster": session.cluster.name, "users": list(map(_make_user_document, users))}
     )
+
+
+def _format_to_minute(iso_time: str) -> str:
+    """Shorten an ISO 8601 time to the form `2025-01-31 14:05`."""
+    return iso_time[:16].replace("T", " ")
 
 
 def _list_marathon_urls(cluster: Cluster) -> list[str]:
@@ -206,16 +214,14 @@ def _show_connection_instructions(cluster: Cluster, name: str, password: str | N
     is None if it should not be shown.
     """
     marathons = _list_marathon_urls(cluster)
-    masters, authorities, file = (
-        endpoints.list_master_urls(cluster),
-        endpoints.get_ca_certificates(cluster),
-        f"{cluster.name}-ca.pem",
-    )
+    masters = endpoints.list_master_urls(cluster)
+    ca_certificates = endpoints.get_ca_certificates(cluster)
+    ca_file = f"{cluster.name}-ca.pem"
 
     warning = "The password will not be shown again. " if password else ""
     echo(f"{warning}On a laptop or in a CI job:\n")
-    echo(f"cat >{file} <<'END'\n{authorities}END")
-    echo(f'export MESOSCTL_CA_FILE="$PWD/{file}"')
+    echo(f"cat >{ca_file} <<'END'\n{ca_certificates}END")
+    echo(f'export MESOSCTL_CA_FILE="$PWD/{ca_file}"')
     echo(f"export MESOSCTL_USER={name} MESOSCTL_PASSWORD={password or '…'}")
     if marathons:
         echo(f"export MESOSCTL_MARATHON={','.join(marathons)}")
@@ -238,7 +244,7 @@ def _show_failures(report: Report, consequence: str, command: str) -> None:
     for name, failure in report.failures.items():
         echo(f"{name}: {failure.cause}: {failure.message}", err=True)
     if report.failures or report.interrupted:
-        hosts = "some hosts" if report.interrupted else host_list(list(report.failures), 60)
+        hosts = "some hosts" if report.interrupted else host_list(list(report.failures), width=60)
         echo(f"The change has not reached {hosts}: {consequence}.\n  → to finish it, run: {command}", err=True)
 
 
