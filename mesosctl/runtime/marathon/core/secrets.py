@@ -5,6 +5,9 @@ for a rollback. `SecretStore` decrypts the values for a launch, and computes the
 
 A task gets the values that are current at its launch, and keeps them. So its launch time shows which value it has, and
 nothing about secrets has to be stored with the task.
+
+A *definition* (`spec`) is that of an app or a pod. Its `secrets` field gives a *local name* to each stored secret that
+it uses, and its variables and volumes refer to that local name.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ from mesosctl.shared.marathon_model import (
 from mesosctl.shared.marathon_model.apache_mesos import find_refused_secrets
 
 SecretValues = Mapping[str, Secret]
-"""The values for one definition, by the names that they have in its `secrets` field."""
+"""The decrypted values for one definition, by their local names."""
 NO_SECRETS: SecretValues = MappingProxyType({})
 _TICK = 0.002
 """The least time between two changes of a secret, because clients tell changes apart by their times."""
@@ -47,10 +50,11 @@ class SealedSecret(msgspec.Struct, frozen=True):
     changed: float = msgspec.field(name="changed")
     """When this value was set."""
     by: str | None = msgspec.field(name="by", default=None)
+    """The user who set this value, if known."""
     periods: tuple[tuple[float, float], ...] = msgspec.field(name="periods", default=())
     """The start and end of each earlier period in which this was the current value.
 
-    A period is kept only while a task that was launched in it exists.
+    A period is kept only as long as a task exists that was launched during that period.
     """
     previous: SealedSecret | None = msgspec.field(name="previous", default=None)
     """The value that a rollback returns to. It has no previous value itself."""
@@ -90,7 +94,8 @@ class SecretStore:
     """Encrypts and decrypts secrets. It does not write to Marathon's store itself.
 
     `keys` returns the current encryption keys, of which the first is used to encrypt; it may raise
-    UnavailableSecretError. Without `keys`, secrets are turned off.
+    UnavailableSecretError. Without `keys`, secrets are turned off. `apache_mesos` tells whether the cluster runs Apache
+    Mesos instead of mesosctl's bundled runtime.
     """
 
     def __init__(
@@ -103,7 +108,10 @@ class SecretStore:
         self.sealed: Mapping[str, SealedSecret] = {} if sealed is None else sealed
         """The stored secrets, by name. Whoever stores the secrets keeps this up to date."""
         self.more_users: Callable[[], Iterable[RunSpec]] = tuple
-        """Returns further definitions, such as those of jobs, that keep the secrets they use from being removed."""
+        """Returns further definitions that use secrets, such as those of jobs. By default there are none.
+
+        The API consults this so that it does not remove a secret that is in use.
+        """
         self._keys = keys
         self._apache_mesos = apache_mesos
 
@@ -129,9 +137,10 @@ class SecretStore:
                 yield Violation(path, str(error))
 
     def _find_unsupported_uses(self, spec: RunSpec) -> list[Violation]:
-        """Return the definition's uses of secrets that Apache Mesos does not support, if this cluster runs it.
+        """Return the definition's uses of secrets that Apache Mesos does not support, if this cluster runs Apache
+        Mesos.
 
-        The API refuses such definitions, but a restore can bring them from a cluster with the bundled runtime.
+        The API refuses such definitions, but they can arrive in the backup of a cluster with the bundled runtime.
         """
         uses = find_refused_secrets(spec) if self._apache_mesos else ()
         return [Violation("/secrets", f"{use.path}: {use.message}") for use in uses]
@@ -175,7 +184,8 @@ class SecretStore:
 
         users = classify_users(current, launches)
         if previous and users.on_previous and not users.up_to_date:
-            # No app has moved to the value that is replaced, so the one before it is the last that is known to work.
+            # No app has moved to the value that is being superseded. So the previous value is the last that is known to
+            # work, and remains the one that a rollback returns to.
             return replace(sealed, previous=_prune_periods(previous, launches))
         return replace(sealed, previous=_prune_periods(replaced, launches))
 
@@ -205,7 +215,8 @@ class SecretStore:
 
     def _read_value(self, name: str) -> bytes:
         if name not in self.sealed:
-            # If secrets are turned off, this raises an error that explains more.
+            # If secrets are turned off, this call raises the error that says so, which is more useful than the one
+            # below.
             self._get_keys()
             raise UnavailableSecretError(f"the secret {name} does not exist; run: mesosctl secret set {name}")
         return self._decrypt(name, self.sealed[name])

@@ -1,12 +1,15 @@
 """Determines whether the URLs of an app are served by the ingress, and if not, why.
 
-The ingress is an HAProxy on one or more hosts that sends outside requests to apps. Each such host regularly reports
-which revision of each route it has applied, and which faults it has found. `Serving` compares these reports with the
-routes that Marathon wants (see `routes.py`). An app's port has one URL for each of its host names, and may have one for
-its service port on each ingress host.
+The ingress is an HAProxy on one or more hosts that sends outside requests to apps. A *route* tells it how to serve one
+port of an app: under host names, and at a *service port* on which the ingress itself listens. So a port has one URL for
+each of its host names, and may have one for its service port on each ingress host.
 
-This is the only place where that question is answered. Reports are not stored, because a new leader receives them again
-within seconds.
+Each ingress host regularly reports which *revision* of each route it has applied, and which faults it has found. A
+revision consists of two digests: one of the route's tasks, and one of its *layout*, which is everything else. `Serving`
+compares these reports with the routes that Marathon wants (see `routes.py`).
+
+No other module decides whether a URL is served. Reports are not stored, because a new leader receives them again within
+seconds.
 """
 
 from __future__ import annotations
@@ -62,8 +65,11 @@ class _Port(NamedTuple):
     """Everything about one port of an app that is needed to judge its URLs."""
 
     owned: AppRoutes
+    """All routes of the port's app, and the host names and service ports that it has lost to other apps."""
     requested: IngressRoute
+    """The port's route, as the app's labels ask for it."""
     live: LiveRoute
+    """The same route as it is sent to the ingress, with its tasks and its revision."""
     ready: frozenset[str]
     """The ids of the tasks of the current configuration that should get requests."""
     age: float
@@ -174,7 +180,9 @@ class Serving:
         return host in self._received and self._clock.monotonic() - self._received[host].at < STALE_SECONDS
 
     def _list_ports(self, app_routes: AppRoutes) -> Iterator[_Port]:
-        """Yield each of the app's ports that has a route, including routes whose labels were refused."""
+        """Yield each of the app's ports that has a route, including routes that are not served because of a wrong
+        label.
+        """
         version = config_version(app_routes.app)
         instances = self._workloads.instances(app_routes.app.id)
         current_task_ids = {instance.task_id for instance in instances if config_version(instance.app) == version}
@@ -186,7 +194,10 @@ class Serving:
             yield _Port(app_routes, route, live, frozenset(ready), age)
 
     def _judge_urls(self, port: _Port, hosts: Sequence[str]) -> Iterator[AppUrl]:
-        """Yield the URLs of one port with their states: first its host names, then its service port on each host."""
+        """Yield the URLs of one port with their states: first its host names, then its service port on each host.
+
+        A URL is `required` if the app counts as not served without it.
+        """
         route, facts = port.requested, self.facts() or IngressFacts()
         is_asked_for = _is_asked_for(port.owned, route)
         template = AppUrl(
@@ -270,7 +281,11 @@ class Serving:
         return _Finding(UrlState.NOT_SERVED, faults[0].reason, message, (host,), lasted)
 
     def _judge_silent_host(self, host: str) -> _Finding:
-        """Return the finding for a host without a recent report. Shortly after the first report, it is only pending."""
+        """Return the finding for a host without a recent report.
+
+        A host that has never reported counts as pending for a short time after this leader's first report from any
+        host.
+        """
         now = self._clock.monotonic()
         if host in self._received:
             message = f"the ingress on {host} has stopped reporting"
@@ -288,6 +303,7 @@ def _find_definition_problem(port: _Port, name: str | None, facts: IngressFacts 
     app_routes, route = port.owned, port.requested
 
     if facts and not facts.serves(route):
+        # The route's `HAPROXY_GROUP` selects another load balancer.
         reason = UrlReason.OTHER_GROUP
         message = f"its group {', '.join(route.groups)} is not one of the ingress: {', '.join(sorted(facts.groups))}"
     elif route in app_routes.exposure.refused:
@@ -366,6 +382,7 @@ def _apply_finding(url: AppUrl, finding: _Finding) -> AppUrl:
 
 
 def _extract_facts(report: IngressReport) -> IngressFacts:
+    """Return the settings of the ingress, as one host's report shows them."""
     return IngressFacts(
         public_groups=frozenset(report.groups),
         has_https=report.https_port is not None,

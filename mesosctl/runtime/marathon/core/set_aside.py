@@ -26,7 +26,10 @@ RETRY_SECONDS = 60.0
 """For how long an item's launches pause after an exception. Then they are retried, as the cause may have passed."""
 _MOST_CHARACTERS = 300
 _MOST_LAUNCH_BYTES = 2**24
-"""The largest launch. The master refuses a call of more than 32 MiB, along with the other launches in it."""
+"""The size limit of one launch.
+
+The master refuses a call of more than 32 MiB, so an oversized launch would make the others in the same call fail too.
+"""
 
 
 class CannotLaunchError(Exception):
@@ -91,7 +94,7 @@ class DefinitionReview(NamedTuple):
     defect: str | None
     """Why no instance can be launched, or None."""
     is_oversized: bool
-    """Whether the launch of one instance is beyond the default limits."""
+    """Whether a single instance already exceeds the default size limits for definitions."""
 
 
 class DefinitionReviews:
@@ -101,6 +104,7 @@ class DefinitionReviews:
         self._reviews: dict[str, DefinitionReview] = {}
 
     def review(self, spec: RunSpec) -> DefinitionReview:
+        """Return the review of an app's or pod's definition, from the cache unless its configuration has changed."""
         cached = self._reviews.get(spec.id)
         if cached is None or cached.configuration != config_version(spec):
             is_oversized = bool(find_excess(with_instances(spec, 1), ServerLimits()))

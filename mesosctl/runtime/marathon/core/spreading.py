@@ -2,11 +2,12 @@
 
 `GROUP_BY` spreads instances evenly over groups of agents, such as racks. But it knows only the groups that already have
 an instance, and Marathon knows agents only from their offers. An agent whose offer has just gone to another app is
-missing from the next offers, although it has room. So the latest offers are remembered, and an instance passes up an
-offer from an *occupied* group while a remembered offer shows room in a *vacant* one.
+missing from the next offers, although it has room. So the latest offers are remembered. An instance passes up an offer
+from an *occupied* group, which already has an instance of the app, while a remembered offer shows room in a *vacant*
+group.
 
-The wait lasts at most `_WAIT_SECONDS`, because that agent may have gone or filled up. After that, the app does not wait
-again until it has had no instance left to launch.
+The wait lasts at most `_WAIT_SECONDS`, because the agent of the remembered offer may have gone or filled up. An app
+whose wait has run out does not wait again until all its queued instances have been launched.
 """
 
 from __future__ import annotations
@@ -26,7 +27,9 @@ from mesosctl.runtime.marathon.core.offer_matching import (
 from mesosctl.shared.marathon_model import RunSpec
 
 _WAIT_SECONDS = 2.0
-"""Two of the master's allocation intervals, and less than an upgrade waits before it stops an old instance."""
+"""Two of the master's allocation intervals. It is shorter than the time after which an upgrade stops an old instance to
+make room.
+"""
 _MEMORY_SECONDS = 5.0
 """An offer that is older than this is no evidence that its agent has room."""
 _MOST_OFFERS = 100
@@ -62,7 +65,10 @@ class Spreading:
             del self._seen[next(iter(self._seen))]
 
     def should_pass_up(self, app: RunSpec, remaining: RemainingOffer, placed: PlacedAgents) -> bool:
-        """Return whether a new instance should leave this offer and wait for a better one. If so, the wait begins."""
+        """Return whether a new instance should leave this offer and wait for a better one. If so, the wait begins.
+
+        `remaining` is what is left of the offer, and `placed` tells on which agents the app has instances.
+        """
         if app.id in self._have_waited or not joins_occupied_group(app.constraints, remaining.agent, placed):
             return False
         if not self._knows_vacant_group(app, placed):

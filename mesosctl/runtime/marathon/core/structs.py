@@ -4,6 +4,10 @@ They have the same form in memory and in the store. An *instance* is one copy of
 the instance gets a new task (its next *incarnation*), until its *goal* is to be stopped or removed. Times are seconds
 since the epoch.
 
+An instance with persistent volumes runs on a reservation on one agent, its *site*. To move it, Marathon reserves a
+*spare* site on another agent, and *holds* the instance stopped while a client copies the data. Then comes the *switch*,
+in which site and spare change places.
+
 The structs of which there are many have `gc=False`, because the garbage collector's pauses would grow with their
 number. That is safe because they are never part of a reference cycle.
 """
@@ -36,7 +40,7 @@ class Condition(StrEnum):
     SCHEDULED = "Scheduled"
     """Without a task, waiting in the launch queue."""
     RESERVED = "Reserved"
-    """Without a task, and not waiting for one; its reservation is kept."""
+    """Without a task and not in the launch queue, but with its reservation kept. This is a suspended instance."""
     PROVISIONED = "Provisioned"
     """The launch was sent to the master."""
     STAGING = "Staging"
@@ -95,7 +99,10 @@ class TaskAgent(msgspec.Struct, frozen=True, gc=False):
     zone: str | None = None
     attributes: tuple[Attribute, ...] = ()
     address: str | None = None
-    """Its IP address. Checks use this, because others may change what `host` resolves to."""
+    """The agent's IP address.
+
+    Health checks and port probes prefer it to `host`, which may not resolve, or may come to resolve to another machine.
+    """
 
 
 class InstanceTask(msgspec.Struct, frozen=True, gc=False):
@@ -137,19 +144,22 @@ class VolumeState(StrEnum):
     UNUSED = "unused"
     """It was added to an existing reservation, and no task has started on it. If missing, it is created again."""
     UNUSABLE = "unusable"
-    """It was added to an existing reservation, but its agent could not create it. A rollback leaves it out."""
+    """It was added to an existing reservation, but its agent could not create it.
+
+    It does not count as an existing volume, so the app can be rolled back to a definition without it.
+    """
 
 
 class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     """Marathon's record of one persistent volume."""
 
     path: str
-    """Path in the container; for a pod, the volume's name."""
+    """The volume's path in the container; for a pod, the volume's name."""
     id: str
     size: int = 0
     """The size in MB. Releases before 0.5 recorded neither this nor `root`."""
     root: str = ""
-    """The directory of its `path` or `mount` disk."""
+    """The directory, on the agent, of the disk that holds the volume. It is empty for the agent's default disk."""
     state: VolumeState = VolumeState.USED
 
 
@@ -160,7 +170,7 @@ class Reservation(msgspec.Struct, frozen=True):
     """The id that the reserved resources carry in their labels."""
     volumes: tuple[VolumeRecord, ...]
     confirmed: bool = False
-    """Whether the master is known to have made it, because a task has run on it or it has been offered."""
+    """Whether the reservation is known to exist, because a task has run on it or the master has offered it."""
 
 
 class ReservationSite(msgspec.Struct, frozen=True):
@@ -186,7 +196,10 @@ class Relocation(msgspec.Struct, frozen=True):
     host: str = ""
     """The only host that the instance may move to, or "" for any."""
     switched_at: int | None = None
-    """The first incarnation that may have written to the copied volumes, or None while the originals are in use."""
+    """An incarnation, not a time: the first one that may have written to the copied volumes.
+
+    It is None before the switch, while the original volumes are in use.
+    """
 
 
 class TaskPlace(msgspec.Struct, frozen=True, gc=False):
@@ -224,6 +237,7 @@ class CrashSeries(msgspec.Struct, frozen=True):
     lasted: float
     """Seconds from the launch to the crash."""
     configuration: str
+    """The version of the app's configuration that crashed. A new configuration begins a new series."""
     exceeded_mem: float | None = None
     """The `mem` of a task that was killed for using more."""
     is_mixed: bool = False
@@ -250,9 +264,13 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
     """The tasks of a pod's second and later containers. That of the first container is `task`."""
     reservation: Reservation | None = None
     crashes: CrashSeries | None = None
-    """Its crashes up to the end of its last task, stored for the next leader."""
+    """The instance's consecutive crashes, as of the end of its last task. They are stored so that the next leader knows
+    them.
+    """
     hold: Hold | None = None
+    """Set while the instance is kept stopped for a client that reads or fills its volumes."""
     move: Relocation | None = None
+    """Set while the instance is moving to another agent."""
     spare: ReservationSite | None = None
     """A second reservation, which no task may use: the destination of a move or, after the switch, its origin."""
     hostname: str | None = None
@@ -275,7 +293,7 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def suspended(self) -> bool:
-        """Whether it has no task and is not waiting for one, but may get one again later."""
+        """Whether the instance has been stopped and has no task, but is kept so that it can run again later."""
         return self.goal is Goal.STOPPED and self.task is None
 
     @property
@@ -287,9 +305,9 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def needs_site(self) -> bool:
-        """Whether volumes must be reserved for it without launching a task.
+        """Whether volumes must be reserved for the instance without launching a task.
 
-        That is so if it is moving to another agent, or if it is held and has no volumes yet.
+        That is so if it is moving to another agent and has no spare yet, or if it is held and has no volumes yet.
         """
         if self.goal is Goal.DECOMMISSIONED or (self.spare and self.spare.reservation.confirmed):
             return False
@@ -422,6 +440,7 @@ class QueueItem(msgspec.Struct, frozen=True):
     processed: int
     """Number of offers that it was compared with."""
     unused: int
+    """Number of those offers that were declined."""
     last_unused_at: float | None
     last_used_at: float | None
     reject_launch_attempt: dict[str, tuple[int, int]]
@@ -443,9 +462,11 @@ class HistoryEvent(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """An `EventKind`, or a kind that a later release has stored."""
     message: str
     by: str | None
+    """The user who caused the event, if there is one."""
     version: str
     deployment: str | None = None
     fields: tuple[str, ...] = ()
+    """For a change of the definition, the fields that were changed."""
     task: TaskPlace | None = None
     exit_status: int | None = None
     count: int = 1

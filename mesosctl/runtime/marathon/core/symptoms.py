@@ -36,6 +36,7 @@ _FIXES: dict[str, str] = {
         "protocol of HAPROXY_n_BACKEND_PROTOCOL. If it starts slowly, add a health check"
     ),
 }
+"""The suggested fix for each reason why a URL is not served."""
 _PUBLIC_NAME = "if it accepts only its public name, set that as the check's host"
 _SLOW_START = "if it needs longer to start, set gracePeriodSeconds in its health check"
 
@@ -64,7 +65,10 @@ class Symptoms:
         self._ready = ready
         self._began = clock.monotonic()
         self._standstills: dict[str, float] = {}
-        """A cache of each deployment's standstill, valid for one second, because a thousand of its apps may ask."""
+        """A cache of each deployment's standstill: for how many seconds nothing in it has changed.
+
+        The cache is valid for one second. It exists because a thousand apps of one deployment may ask.
+        """
         self._standstills_at = 0
 
     def measure(
@@ -72,14 +76,16 @@ class Symptoms:
     ) -> tuple[Symptom, ...]:
         """Return the symptoms of the app's current configuration.
 
-        `obstacle` is why its instances cannot be placed, if they cannot. `turn` is its part in a deployment, and
-        `connected` tells whether Marathon is connected to a master.
+        `diagnosis` supplies the app's crashes and the states of its URLs. `obstacle` is why its instances cannot be
+        placed, if they cannot. `turn` is its part in a deployment, and `connected` tells whether Marathon is connected
+        to a master.
         """
         if turn and turn.waits_for:
             # The deployment has not reached this app, so its instances are still the old ones.
             return ()
 
         symptoms: list[Symptom] = []
+        # Crashes count only if they are those of the current configuration.
         if diagnosis.failing and diagnosis.failing.current:
             symptoms.append(_make_crash_symptom(diagnosis.failing))
         if not connected:
@@ -103,7 +109,8 @@ class Symptoms:
     def _measure_health(self, app: RunSpec, running: Sequence[Instance], turn: AppTurn | None) -> Iterator[Symptom]:
         """Yield a symptom if a running instance is not healthy yet, or no longer.
 
-        It describes the instance that has been in that state the longest, and says how long the app may take to start.
+        The symptom describes the instance that has been in that state the longest, and says how long the app may take
+        to start. `app.checked` tells whether the app has health checks.
         """
         not_healthy = [instance for instance in running if app.checked and not self._health.healthy(instance)]
         if not not_healthy:
@@ -111,7 +118,8 @@ class Symptoms:
 
         instance = max(not_healthy, key=self._measure_time_not_healthy)
         assert instance.agent
-        # Do not count the time before this leader began, which has no earlier results, or before the deployment.
+        # Do not count the time before this Marathon began to lead, because it has no results from then. Nor count the
+        # time before the deployment, whose version is the time at which it began.
         lasted = min(self._measure_time_not_healthy(instance), self._clock.monotonic() - self._began)
         if turn:
             lasted = min(lasted, self._clock.now() - parse_version(turn.deployment.version))
@@ -163,16 +171,17 @@ class Symptoms:
     def _measure_standstill(self, app_id: str) -> float:
         """Return for how long none of the app's instances has changed, or 0 while one is starting or stopping.
 
-        Such an instance may make room, or allow the deployment to go on to the next one.
+        A stopping instance may make room, and a starting one may allow the deployment to go on.
         """
         if any(map(self._is_in_transition, self._instances.list_by_app(app_id))):
             return 0.0
         return self._instances.seconds_unchanged(app_id)
 
     def _is_in_transition(self, instance: Instance) -> bool:
-        """Return whether the instance is starting, stopping, waiting to become ready, or held for a limited time."""
+        """Return whether the instance is starting, stopping, waiting to become ready, or briefly kept stopped."""
         if instance.hold and instance.hold.seconds is not None:
-            # A client is copying its volumes, and the hold ends when that client does.
+            # The instance is stopped while a client copies its volumes. This hold ends by itself once the client is
+            # gone.
             return True
         if instance.condition is not Condition.RUNNING:
             return instance.condition in _CHANGING

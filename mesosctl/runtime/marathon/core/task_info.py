@@ -89,10 +89,10 @@ def make_task_info(
     secrets: SecretValues = NO_SECRETS,
     container_hostname: str | None = None,
 ) -> TaskInfo:
-    """Return the task that runs this app on the agent, resources and ports of `match`.
+    """Return the task that runs this app on the agent, resources and ports of `match`, the chosen part of an offer.
 
-    `secrets` comes from `SecretStore.resolve`. If the app has a custom executor, the command and the container go to
-    that executor instead of the task.
+    `secrets` has the decrypted values of the app's secrets. If the app has a custom executor, the command and the
+    container go to that executor instead of the task.
     """
     plain_variables = make_task_variables(app, task_id, match.agent.host, match.ports, options.env_vars_prefix)
     variables = make_environment({**plain_variables, **app.env}, secrets)
@@ -127,7 +127,8 @@ def make_task_info(
 def _choose_user(app: App, account: str | None) -> str | None:
     """Return the user that the task runs as, or None to leave that to Mesos or to the image.
 
-    `account` is the account on the host that the app uses by default.
+    `account` is the account on the host that the app uses by default. Marathon marks a Docker app as *never root* if a
+    user who is not an admin has given it a volume or a `user`.
     """
     if app.is_never_root:
         return NOBODY if account in (None, "root") else account
@@ -138,7 +139,9 @@ def _choose_user(app: App, account: str | None) -> str | None:
 def _make_confinement_parameters(app: App, account: str | None) -> tuple[Parameter, ...]:
     """Return the Docker parameters that keep a task from becoming root, if the app must never be root.
 
-    If the app runs as its own account on the host, the image is not consulted about that user.
+    If the app's `user` is the user that was chosen on the host, it is enough to forbid gaining privileges. Otherwise a
+    label also tells the agent which user the app would prefer. The agent inspects the image, and switches to that user
+    if that is safe.
     """
     if not app.is_never_root:
         return ()
@@ -168,7 +171,7 @@ def make_kill_policy(app: App) -> KillPolicy | None:
 
 
 def make_environment(variables: Mapping[str, str | EnvSecret], secrets: SecretValues) -> Environment:
-    """Return the variables in Mesos' form, with secrets filled in. One whose secret is missing is left out."""
+    """Return the variables in Mesos' form, with secrets filled in. A variable whose secret is missing is left out."""
     return Environment(
         tuple(
             _Variable(name=name, type=_Variable.Type.SECRET, secret=secrets[value.secret])
@@ -422,7 +425,8 @@ def _make_port_variables(app: App, ports: Sequence[int | None], prefix: str) -> 
 
     for index, (definition, declared_port, host_port) in enumerate(zip(app.ports, declared_ports, ports, strict=True)):
         port_number = host_port if host_port is not None else declared_port
-        # The app accepts any port in its container. That has an address of its own, so any unused number will do.
+        # The port has neither a host port nor a fixed container port. The container has an address of its own, so any
+        # unused number will do.
         if not port_number:
             port_number = next(free)
             assigned.append(port_number)
@@ -446,7 +450,10 @@ def is_run_by_agent(check: AppHealthCheck) -> bool:
 
 
 def make_check_labels(host: str | None) -> dict[str, str]:
-    """Return the labels for a task whose agent runs a health check. `host` is the host name that it sends."""
+    """Return the labels that configure a task's health check on its agent.
+
+    They ask for failures during the grace period to be reported too. `host` is the host name that an HTTP check sends.
+    """
     return {CHECK_REPORTS_EARLY: "true"} | ({CHECK_HOST: host} if host else {})
 
 
@@ -477,7 +484,10 @@ def _make_agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[in
 
 
 def _make_agent_check(app: App, ports: Sequence[int | None]) -> _Check | None:
-    """Translate the app's `check`, if it has one. The agent adds its result to every status update."""
+    """Translate the app's `check`, if it has one.
+
+    Unlike a health check, it never gets the task killed. The agent only adds its result to every status update.
+    """
     check = app.check
     if check is None:
         return None
