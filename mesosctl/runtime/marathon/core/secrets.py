@@ -119,12 +119,12 @@ class SecretStore:
         """Return the decrypted values for a task of this definition, or raise UnavailableSecretError."""
         if unsupported := self._find_unsupported_uses(spec):
             raise UnavailableSecretError(unsupported[0].message)
-        return {
-            local: Secret(
-                type=Secret.Type.VALUE, value=Secret.Value(self._read_value_for(spec, secret_name(secret.source)))
-            )
-            for local, secret in spec.secrets.items()
-        }
+
+        values: dict[str, Secret] = {}
+        for local_name, secret in spec.secrets.items():
+            value = self._read_value_for(spec, secret_name(secret.source))
+            values[local_name] = Secret(type=Secret.Type.VALUE, value=Secret.Value(value))
+        return values
 
     def violations(self, spec: RunSpec) -> Iterator[Violation]:
         """Yield each reason why the secrets of this definition would keep a task from being launched now."""
@@ -174,20 +174,21 @@ class SecretStore:
             return replace(current, is_rollback=False)
 
         now = max(now, current.changed + _TICK)
-        replaced = replace(current, periods=(*current.periods, (current.changed, now)), previous=None)
-        sealed, previous = self.seal(name, value, now, by), current.previous
+        superseded = replace(current, periods=(*current.periods, (current.changed, now)), previous=None)
+        updated = self.seal(name, value, now, by)
+        previous = current.previous
 
         # If the secret returns to its previous value, the tasks that still have that value are up to date again.
         if previous and self._has_value(name, previous, value):
             periods = _prune_periods(previous, launches).periods
-            return replace(sealed, periods=periods, previous=_prune_periods(replaced, launches))
+            return replace(updated, periods=periods, previous=_prune_periods(superseded, launches))
 
         users = classify_users(current, launches)
         if previous and users.on_previous and not users.up_to_date:
             # No app has moved to the value that is being superseded. So the previous value is the last that is known to
             # work, and remains the one that a rollback returns to.
-            return replace(sealed, previous=_prune_periods(previous, launches))
-        return replace(sealed, previous=_prune_periods(replaced, launches))
+            return replace(updated, previous=_prune_periods(previous, launches))
+        return replace(updated, previous=_prune_periods(superseded, launches))
 
     def read_previous_value(self, name: str) -> bytes | None:
         """Return the value that a rollback would restore, or None. Raise UnavailableSecretError if it is unreadable."""
@@ -263,8 +264,11 @@ def _prune_periods(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> Se
 
 def launch_bytes(spec: RunSpec, values: SecretValues) -> int:
     """Return an upper bound for the bytes that the secrets add to the launch of one instance."""
-    used = (values.get(use.local_name) for use in secret_uses(spec)) if values else ()
+    if not values:
+        return 0
+    used = (values.get(use.local_name) for use in secret_uses(spec))
     size = sum(len(secret.value.data) for secret in used if secret and secret.value)
+    # In a pod, each container may get a copy.
     return size * (len(spec.containers) if isinstance(spec, Pod) else 1)
 
 

@@ -93,17 +93,21 @@ class Serving:
 
     def receive(self, report: IngressReport) -> None:
         """Store a host's report, keeping the start time of each fault that it had already reported."""
-        now, previous = self._clock.monotonic(), self._received.pop(report.host, None)
+        now = self._clock.monotonic()
+        previous = self._received.pop(report.host, None)
         known_since = previous.faults_since if previous else {}
-        faults = (
+
+        fault_keys = (
             (key, report.revisions[key].layout, fault)
             for key in report.faults.keys() & report.revisions.keys()
             for fault in report.faults[key]
         )
-        self._received[report.host] = _Received(report, now, {fault: known_since.get(fault, now) for fault in faults})
+        faults_since = {fault_key: known_since.get(fault_key, now) for fault_key in fault_keys}
+        self._received[report.host] = _Received(report, now, faults_since)
 
         if len(self._received) > _MOST_HOSTS:
-            del self._received[next(iter(self._received))]
+            least_recent_host = next(iter(self._received))
+            del self._received[least_recent_host]
         if self._first_report_at is None:
             self._first_report_at = now
 
@@ -111,7 +115,8 @@ class Serving:
         """Return the settings of the ingress from the latest report, or None if there is no ingress or no report."""
         if not self._received or not self._workloads.has_ingress:
             return None
-        return _extract_facts(next(reversed(self._received.values())).report)
+        latest = next(reversed(self._received.values()))
+        return _extract_facts(latest.report)
 
     def list_urls(self, app: RunSpec) -> tuple[AppUrl, ...]:
         """Return all URLs of the app, each with its state. A pod has none."""
@@ -134,7 +139,10 @@ class Serving:
 
         app_routes = self._routes.apps.get(app.id)
         reports = [self._received[host].report for host in self._list_ingress_hosts() if self._is_fresh(host)]
-        for port in self._list_ports(app_routes) if app_routes and reports else ():
+        if not app_routes or not reports:
+            return
+
+        for port in self._list_ports(app_routes):
             for name in port.live.route.hosts:
                 if any(name in report.uncertified for report in reports):
                     yield AppWarning(
@@ -173,7 +181,9 @@ class Serving:
         """
         if not self._workloads.has_ingress:
             return []
-        reporting = [host for host in self._received if self._is_fresh(host)] or list(self._received)[-1:]
+        reporting = [host for host in self._received if self._is_fresh(host)]
+        if not reporting:
+            reporting = list(self._received)[-1:]
         return sorted({known for host in reporting for known in (host, *self._received[host].report.hosts)})
 
     def _is_fresh(self, host: str) -> bool:
@@ -214,32 +224,34 @@ class Serving:
             yield _apply_finding(_replace(template, url=url, host_name=name), finding)
 
         template = _replace(template, public=facts.has_public_port(port.live.route))
-        # A port that has a host name is required only at that name. Its service port is optional, unless a label sets
-        # it.
+        # If the port has a host name, its service port is optional, unless a label sets the service port explicitly.
         if route.hosts and f"HAPROXY_{route.index}_PORT" not in port.owned.app.labels:
-            template, is_asked_for = _replace(template, required=False), False
+            template = _replace(template, required=False)
+            is_asked_for = False
+
         reported = [host for host in hosts if host in self._received] if route.port else []
         if reported and facts.serves(route) and route not in port.owned.exposure.refused:
             for host in reported:
                 url = _format_service_url(route, self._received[host].report)
-                yield _apply_finding(_replace(template, url=url), self._judge_on_hosts(port, [host], None))
+                yield _apply_finding(_replace(template, url=url), self._judge_on_hosts(port, [host], name=None))
         elif is_asked_for and not route.hosts:
-            yield _apply_finding(template, self._judge_on_hosts(port, hosts, None))
+            # There is no address to show. An entry with an empty URL tells the user why.
+            yield _apply_finding(template, self._judge_on_hosts(port, hosts, name=None))
 
     def _judge_on_hosts(self, port: _Port, hosts: Sequence[str], name: str | None) -> _Finding:
         """Return the worst finding of these hosts about the host name `name`, or the service port if that is None."""
         if not self._workloads.has_ingress:
             return _Finding(UrlState.UNKNOWN, UrlReason.NO_INGRESS, "no ingress follows this Marathon")
-        if objection := _find_definition_problem(port, name, self.facts()):
-            return objection
+        if problem := _find_definition_problem(port, name, self.facts()):
+            return problem
         if not hosts:
             message = "the ingress does not report what it serves; it may be older than Marathon"
             return _Finding(UrlState.UNKNOWN, UrlReason.NO_REPORT, message)
 
         findings = [self._judge_on_host(port, host, name) for host in hosts]
         worst = min(findings, key=lambda finding: _WORST_FIRST.index(finding.state))
-        concerned = (host for finding in findings if finding.reason == worst.reason for host in finding.hosts)
-        return worst._replace(hosts=tuple(concerned))
+        affected_hosts = (host for finding in findings if finding.reason == worst.reason for host in finding.hosts)
+        return worst._replace(hosts=tuple(affected_hosts))
 
     def _judge_on_host(self, port: _Port, host: str, name: str | None) -> _Finding:
         """Return the state of a host name, or of the service port if `name` is None, on one ingress host.
@@ -307,8 +319,10 @@ def _find_definition_problem(port: _Port, name: str | None, facts: IngressFacts 
         reason = UrlReason.OTHER_GROUP
         message = f"its group {', '.join(route.groups)} is not one of the ingress: {', '.join(sorted(facts.groups))}"
     elif route in app_routes.exposure.refused:
+        # The app has a wrong label for this port.
         problems = (problem for problem in app_routes.exposure.label_problems if problem.port_index == route.index)
-        reason, message = UrlReason.BAD_LABEL, next(problem.sentence for problem in problems if problem.ends_service)
+        reason = UrlReason.BAD_LABEL
+        message = next(problem.sentence for problem in problems if problem.ends_service)
     elif holder := app_routes.find_holder(route, f"host name {name}" if name else f"port {route.port}"):
         reason, message = UrlReason.TAKEN, f"it belongs to {holder}"
     elif name is None and route.port is None:
@@ -358,10 +372,15 @@ def _is_asked_for(app_routes: AppRoutes, route: IngressRoute) -> bool:
     labels = app_routes.app.labels
     if any(name.startswith(f"HAPROXY_{route.index}_") for name in labels):
         return True
-    # Both lists are in the order of the ports.
-    served, refused = app_routes.exposure.routes, app_routes.exposure.refused
-    if "HAPROXY_GROUP" not in labels or route.index != min(first.index for first in (*served[:1], *refused[:1])):
+    if "HAPROXY_GROUP" not in labels:
         return False
+
+    # Both lists are in the order of the ports, so the first port heads one of them.
+    served, refused = app_routes.exposure.routes, app_routes.exposure.refused
+    first_index = min(head.index for head in (*served[:1], *refused[:1]))
+    if route.index != first_index:
+        return False
+
     prefixes = tuple(f"HAPROXY_{other.index}_" for other in (*served, *refused))
     return not any(name.startswith(prefixes) for name in labels)
 

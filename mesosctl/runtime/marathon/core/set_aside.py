@@ -108,7 +108,8 @@ class DefinitionReviews:
         cached = self._reviews.get(spec.id)
         if cached is None or cached.configuration != config_version(spec):
             is_oversized = bool(find_excess(with_instances(spec, 1), ServerLimits()))
-            cached = self._reviews[spec.id] = DefinitionReview(config_version(spec), _find_defect(spec), is_oversized)
+            cached = DefinitionReview(config_version(spec), _find_defect(spec), is_oversized)
+            self._reviews[spec.id] = cached
         return cached
 
     def forget(self, id: str) -> None:

@@ -311,7 +311,8 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
         """
         if self.goal is Goal.DECOMMISSIONED or (self.spare and self.spare.reservation.confirmed):
             return False
-        return self.move is not None or (self.hold is not None and self.reservation is None and self.task is None)
+        is_held_without_volumes = self.hold is not None and self.reservation is None and self.task is None
+        return self.move is not None or is_held_without_volumes
 
     @property
     def task_id(self) -> str:
@@ -341,8 +342,8 @@ def derive_app_and_instance_id(task_id: str) -> tuple[str, str]:
     name, separator, rest = task_id.partition(_INSTANCE)
     if separator:
         return f"/{name.replace('_', '/')}", f"{name}{_INSTANCE}{rest.partition('.')[0]}"
-    name, _, number = task_id.rpartition(".")
-    return f"/{name.replace('_', '/')}", f"{name}.marathon-{number}"
+    name, _, task_uuid = task_id.rpartition(".")
+    return f"/{name.replace('_', '/')}", f"{name}.marathon-{task_uuid}"
 
 
 class Action(msgspec.Struct, frozen=True):

@@ -133,7 +133,8 @@ class Symptoms:
         checks = _list_health_checks(app)
         start_seconds = max(map(_compute_start_allowance, checks))
         if not has_failed:
-            # A program that has not opened its port is probably still starting, so it gets its whole grace period.
+            # The time that a program takes to open its port is allowed too, up to the grace period. So one that has not
+            # opened its port yet, and is probably still starting, gets its whole grace period.
             grace = max(check.gracePeriodSeconds for check in checks)
             start_seconds = max(start_seconds, min(grace, self._ports.seconds_starting(instance)))
 
@@ -152,12 +153,15 @@ class Symptoms:
     def _measure_time_not_healthy(self, instance: Instance) -> float:
         """Return the seconds since the instance began to run or, if it was healthy once, began to fail its checks."""
         now = self._clock.now()
-        relapses = [
-            now - result.last_failure + (result.consecutive_failures - 1) * check.intervalSeconds
-            for check, result in zip(instance.app.healthChecks, self._health.results(instance), strict=True)
-            if result and not result.alive and result.last_success is not None and result.last_failure is not None
-        ]
-        return max(relapses, default=now - instance.since)
+        seconds_failing: list[float] = []
+        for check, result in zip(instance.app.healthChecks, self._health.results(instance), strict=True):
+            if not result or result.alive:
+                continue
+            if result.last_success is not None and result.last_failure is not None:
+                # The time of the first failure is not recorded, so it is estimated from the number of failures.
+                earlier_failures = result.consecutive_failures - 1
+                seconds_failing.append(now - result.last_failure + earlier_failures * check.intervalSeconds)
+        return max(seconds_failing, default=now - instance.since)
 
     def _measure_placement(self, app: RunSpec, obstacle: Obstacle, turn: AppTurn | None) -> Iterator[Symptom]:
         """Yield a symptom for instances that cannot be placed, unless the app or its deployment is making progress."""

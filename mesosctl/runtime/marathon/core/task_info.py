@@ -145,7 +145,9 @@ def _make_confinement_parameters(app: App, account: str | None) -> tuple[Paramet
     """
     if not app.is_never_root:
         return ()
-    parameters = [STAY_UNPRIVILEGED] if app.user == _choose_user(app, account) else make_never_root_parameters(app.user)
+    if app.user == _choose_user(app, account):
+        return (Parameter(*STAY_UNPRIVILEGED),)
+    parameters = make_never_root_parameters(app.user)
     return tuple(Parameter(key, value) for key, value in parameters)
 
 
@@ -172,15 +174,13 @@ def make_kill_policy(app: App) -> KillPolicy | None:
 
 def make_environment(variables: Mapping[str, str | EnvSecret], secrets: SecretValues) -> Environment:
     """Return the variables in Mesos' form, with secrets filled in. A variable whose secret is missing is left out."""
-    return Environment(
-        tuple(
-            _Variable(name=name, type=_Variable.Type.SECRET, secret=secrets[value.secret])
-            if isinstance(value, EnvSecret)
-            else _Variable(name=name, value=value)
-            for name, value in variables.items()
-            if not isinstance(value, EnvSecret) or value.secret in secrets
-        )
-    )
+    converted: list[Environment.Variable] = []
+    for name, value in variables.items():
+        if not isinstance(value, EnvSecret):
+            converted.append(_Variable(name=name, value=value))
+        elif value.secret in secrets:
+            converted.append(_Variable(name=name, type=_Variable.Type.SECRET, secret=secrets[value.secret]))
+    return Environment(tuple(converted))
 
 
 def make_secret_volume(path: str, secret: Secret) -> Volume:
@@ -337,7 +337,8 @@ def _make_volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterat
             yield Volume(mode=mode, container_path=volume.containerPath, host_path=volume.hostPath)
         elif volume.external and volume.external.name:
             external = volume.external
-            driver = next((v for key, v in external.options.items() if key.endswith("/driver")), external.provider)
+            drivers = (value for key, value in external.options.items() if key.endswith("/driver"))
+            driver = next(drivers, external.provider)
             source = Volume.Source(
                 type=Volume.Source.Type.DOCKER_VOLUME,
                 docker_volume=Volume.Source.DockerVolume(name=volume.external.name, driver=driver),
@@ -405,12 +406,12 @@ def _make_app_variables(app: App) -> dict[str, str]:
 
 def make_label_variables(labels: Mapping[str, str]) -> dict[str, str]:
     """Return a variable for each label, and `MARATHON_APP_LABELS`, which lists their names."""
-    shown = {
+    values = {
         _to_variable_name(name): value
         for name, value in labels.items()
         if len(name) <= _LONGEST and len(value) <= _LONGEST
     }
-    return {"MARATHON_APP_LABELS": " ".join(shown), **{f"MARATHON_APP_LABEL_{name}": shown[name] for name in shown}}
+    return {"MARATHON_APP_LABELS": " ".join(values), **{f"MARATHON_APP_LABEL_{name}": values[name] for name in values}}
 
 
 def _make_port_variables(app: App, ports: Sequence[int | None], prefix: str) -> dict[str, str]:
@@ -492,9 +493,11 @@ def _make_agent_check(app: App, ports: Sequence[int | None]) -> _Check | None:
     if check is None:
         return None
 
-    kind, command, http, tcp = _Check.Type.TCP, None, None, None
+    kind = _Check.Type.TCP
+    command = http = tcp = None
     if check.exec is not None:
-        kind, command = _Check.Type.COMMAND, _Check.Command(make_command_info(check.exec.command))
+        kind = _Check.Type.COMMAND
+        command = _Check.Command(make_command_info(check.exec.command))
     elif check.http is not None:
         kind = _Check.Type.HTTP
         http = _Check.Http(_find_check_port(app, check.http, ports), check.http.path or "/")
