@@ -1,12 +1,13 @@
 """Plans what happens to the persistent volumes on an agent that is about to leave the cluster.
 
-Marathon calls an instance with persistent volumes a "resident", and its volumes on one agent a "site". During a move,
-the site at the other end is its "spare". For each resident on the leaving agent, the plan has a move to another agent,
-a loss, or a hindrance. `operations/storage/volume_moves.py` carries the plan out.
+Marathon calls an instance with persistent volumes a "resident", and the resident's volumes on one agent a "site".
+During a move a resident has two sites, and the one that it does not use is its "spare". For each resident on the
+leaving agent, the plan has a move to another agent, a loss, or a hindrance. `operations/storage/volume_moves.py`
+carries the plan out.
 
-A loss means that the volumes are given up. Unless the operator asks for that, it is planned only for a permanent
-reason, which no outage can cause and no waiting can fix. Any other obstacle, such as an agent that is down, drained or
-full, is a hindrance: the host cannot leave until it is resolved.
+A loss means that the volumes are given up. Unless the operator asks for that, a loss is planned only if no other agent
+could ever run the instance. A temporary obstacle, such as an agent that is down, drained or full, is a hindrance: the
+host cannot leave until the obstacle is removed.
 """
 
 from __future__ import annotations
@@ -55,6 +56,7 @@ class VolumeMove:
     is_copied: bool = False
     """Whether an interrupted run has already copied the volumes, and switched the instance to the copy."""
     keeps_hostname: bool = False
+    """Whether the instance's container has the same host name on every agent."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,7 +86,7 @@ class VolumePlan:
     losses: tuple[VolumeLoss, ...] = ()
     hindrances: tuple[Hindrance, ...] = ()
     is_known: bool = True
-    """False if Marathon could not be asked."""
+    """False if Marathon could not be asked, so that nothing is known about the volumes."""
 
     @property
     def moved_apps(self) -> set[str]:
@@ -100,7 +102,9 @@ class VolumePlan:
         return {volume for move in self.moves for volume in move.volumes}
 
     def check_against(self, confirmed: VolumePlan, host: str, fix: str) -> None:
-        """Raise MesosctlError if this plan gives up more volumes than the one that the operator has confirmed."""
+        """Raise MesosctlError if any app loses more instances in this plan than in the one that the operator
+        confirmed.
+        """
         if new_losses := sorted(self._count_losses_by_app() - confirmed._count_losses_by_app()):
             what = (
                 f"the plan has changed: the volumes of {', '.join(new_losses)} cannot move either; nothing was deleted"
@@ -120,9 +124,7 @@ def is_usable(agent: Agent) -> bool:
 
 
 def plan_giving_up_all(residents: Sequence[Resident], hostnames: Collection[str]) -> VolumePlan:
-    """Return a plan that gives up all volumes on the agent with these hostnames, because the operator has asked for
-    it.
-    """
+    """Return a plan that gives up all volumes on the agent with these hostnames, at the operator's request."""
     losses = (
         VolumeLoss(app=resident.app, instance=resident.id, cause=LossCause.REQUESTED)
         for resident in select_bound_to(residents, hostnames)
@@ -131,9 +133,9 @@ def plan_giving_up_all(residents: Sequence[Resident], hostnames: Collection[str]
 
 
 def plan_without_move_support(workloads: Mapping[str, AppState], hostnames: Collection[str], reason: str) -> VolumePlan:
-    """Return the plan for a Marathon that cannot move volumes: all those on the leaving agent are lost.
+    """Return the plan for a Marathon that cannot move volumes: all volumes on the leaving agent are lost.
 
-    Such a Marathon includes stopped instances in its lists of tasks, so they are covered too.
+    Such a Marathon includes stopped instances in its lists of tasks, so their volumes are counted too.
     """
     losses: list[VolumeLoss] = []
     for workload in workloads.values():
@@ -232,9 +234,7 @@ class VolumePlanner:
         return replace(_make_move(resident, site, chosen), alternatives=tuple(alternatives))
 
     def _list_allowed_hostnames(self, workload: AppState) -> list[str]:
-        """Return the usable agents that the app's constraints allow for one more instance, whether or not they have
-        room.
-        """
+        """Return the usable agents where the app's constraints allow one more instance, with or without room."""
         usable = [self._agents[hostname] for hostname in self._free]
         allowed, _ = allowed_agents(workload, usable, self._placed.get(workload.id, ()))
         return [agent.hostname for agent in allowed]
@@ -310,8 +310,8 @@ class VolumePlanner:
     def _record_existing_site(self, app: str, site: VolumeSite | None, *, is_idle: bool) -> None:
         """Record that an app already has volumes on another agent.
 
-        The master reports reserved resources as free while no task uses them, so those of an idle site are subtracted
-        here.
+        The master reports reserved resources as free while no task uses them. So the resources of an idle site are
+        subtracted here.
         """
         if site and site.host in self._agents:
             self._record_placement(

@@ -1,8 +1,8 @@
 """Defines what a backup file contains, and converts it to and from bytes.
 
-`mesosctl backup` writes such a file. `mesosctl state export` writes one without the cluster's data. `Contents` is
-stored as compressed MessagePack, which `sealed.py` encrypts. The data of persistent volumes follow it as separate
-streams.
+`mesosctl backup` writes such a file. `mesosctl state export` writes one that has only the files of the control machine
+(where mesosctl runs), without the cluster's data. `Contents` is stored as compressed MessagePack, which `sealed.py`
+encrypts. The data of persistent volumes follow it as separate streams.
 
 A new field needs a default, so that old backups stay readable. A change that older releases would misread needs a new
 format number.
@@ -38,8 +38,9 @@ class Znode(msgspec.Struct, frozen=True, omit_defaults=True):
 
     data: bytes = b""
     acl: tuple[tuple[int, str, str], ...] = ()
-    """The permissions, scheme and id of each ACL entry. Saved only for nodes outside the trees of Mesos and
-    Marathon.
+    """The permissions, scheme and id of each ACL entry.
+
+    They are saved only for nodes outside the trees of Mesos and Marathon.
     """
 
 
@@ -68,6 +69,7 @@ class SavedVolume(msgspec.Struct, frozen=True, kw_only=True):
     path: str
     """The path that identifies it among the volumes of its instance."""
     id: str
+    """Its persistence id in Mesos."""
     host: str
     used_bytes: int | None = None
     is_live: bool = False
@@ -114,7 +116,8 @@ class Contents(msgspec.Struct, frozen=True):
 def open_for_writing(path: Path, contents: Contents, passphrase: Secret) -> Iterator[sealed.Writer]:
     """Write a backup file atomically, readable only by its owner. Raises MesosctlError.
 
-    The body of the `with` statement adds the volumes' streams to the writer. The file appears when it ends.
+    The body of the `with` statement adds the volumes' streams to the writer. The file appears only when that body has
+    ended.
     """
     content = zlib.compress(msgspec.msgpack.encode(contents))
     try:

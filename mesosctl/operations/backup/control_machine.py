@@ -1,14 +1,17 @@
 """Exports and imports the files that the control machine, where mesosctl runs, has about a cluster.
 
-These are the inventory, the files that it refers to, and the cluster's "state folder". That folder holds SSH keys,
-known hosts, users, the audit log and the "vault" (the certificates and passwords). Backups and the files from
-`mesosctl state export` both contain them, and are both called "exports" here.
+These are the inventory, the files that it refers to, and the files in the cluster's state folder. `collect` reads them
+for an export. `plan_import` compares an export with this machine by content, and yields what is missing, damaged or
+older here. `apply` writes those files. An SSH key that either machine has replaced is never brought back.
 
-`collect` reads the files for an export. `plan_import` compares an export with this machine by content, and yields what
-is missing, damaged or older here. `apply` writes those files. An SSH key that either machine has replaced is never
-brought back.
+Words used here:
 
-For files that people edit, revision numbers tell which side is newer (see `revisions.py`).
+- export: a backup, or a file from `mesosctl state export`. Both contain these files.
+- state folder: a cluster's folder on this machine, with SSH keys, known hosts, users, the audit log and the vault.
+- vault: the cluster's certificates and passwords, in the file `state.secrets`.
+- cluster record: what the servers remember about their cluster, such as its id. The state folder has a copy.
+- operator's key: the SSH key with which this machine logs in to the hosts. The masters use the "nodes' key".
+- revision: a counter that tells which side has the newer version of a file that people edit (see `revisions.py`).
 """
 
 from __future__ import annotations
@@ -135,9 +138,10 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
 
     if matching_folder := find_folder_with_id(name, [record.id]):
         return matching_folder
-    # No folder has this cluster's id. If the first folder has another cluster's record, take an unused one. A folder
-    # without a record may be this cluster's, from an earlier release. If it is not, the import will refuse it, because
-    # its CA differs.
+
+    # No folder has this cluster's id. If the first folder has no record, an earlier release may have created it for
+    # this cluster, so use it. Should it belong to another cluster, the import will notice that the CA differs, and
+    # refuse. If the first folder has another cluster's record, take an unused folder.
     if not read_cached(first_folder):
         return first_folder
     return next(state for state in folders.generate_further_folders(name) if not read_known_routes(state))
@@ -155,6 +159,7 @@ def record_revisions(contents: Contents, inventory: Path | None = None) -> None:
 @contextmanager
 def lock_control_state(contents: Contents, inventory: Path) -> Iterator[None]:
     """Lock this machine's files of the cluster against other operations. Raises RefusedError if one is running."""
+    # The lock only needs the cluster's name and folder, and there may be no valid inventory yet.
     placeholder = DeclaredCluster(
         name=contents.cluster, hosts=(), path=inventory, state_dir=find_state_folder(contents, inventory).folder
     )
@@ -184,8 +189,8 @@ def classify_referenced_files(inventory: Path, loaded: Loaded) -> NamedFiles:
 def find_withheld_files(contents: Contents, inventory: Path, accepted: Collection[str]) -> dict[str, Path]:
     """Return the files of an export that an import will not write, as a mapping from their names to local paths.
 
-    These are personal SSH keys, which releases up to 0.5.0 exported. The user can accept them, but even then no
-    existing file in the user's ~/.ssh is replaced.
+    These are personal SSH keys, which releases up to 0.5.0 exported. The user can import them with `--accept
+    personal-key`, but even then no existing file in the user's ~/.ssh is replaced.
     """
     files = {}
     for name, file in contents.files.items():
@@ -293,6 +298,7 @@ def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) ->
     """
     state = find_state_folder(contents, inventory)
     with lock_state_folder(state):
+        # Remember for which inventory this folder was imported, so that later commands choose the same folder.
         write_private(state.imported, f"{os.path.realpath(inventory)}\n")
         for change in files:
             # Remember that this operator's key belongs to the machine that exported it.
@@ -387,8 +393,8 @@ def _plan_edited_file(
 ) -> Iterator[ImportedFile]:
     """Yield the import of a file that people edit, if the local one is missing, older, damaged or empty.
 
-    The export's copy never counts as newer if git tracks the file. Changes then arrive through git, and the export may
-    well be behind.
+    `is_news` says whether the export has a revision that this machine has not seen. It is ignored if git tracks the
+    file, because changes then arrive through git, and the export may well be behind.
     """
     is_news = is_news and not is_in_git(path)
     if not path.exists():
@@ -480,6 +486,7 @@ def _plan_state_files(state: ClusterState, contents: Contents, *, has_newer_host
             continue
         yield from _plan_ssh_key(private, public, key_files, revoked, what)
 
+    # The vault's files and the revisions are imported elsewhere.
     for name, file in theirs.items():
         if name not in (state.secrets.name, state.authorities.name, state.password.name, REVISIONS):
             yield from _plan_state_file(state, name, file, has_newer_hosts=has_newer_hosts)
@@ -506,8 +513,8 @@ def _plan_state_file(
 ) -> Iterator[ImportedFile]:
     """Yield the import of one file of the state folder, if it adds anything.
 
-    A missing file is copied. If both machines have the file, it is merged if it is of a known kind. Any other file
-    records an operation in progress on this machine, and stays as it is.
+    A missing file is copied. If both machines have the file and it is of a known kind, the two are merged. Any other
+    existing file records an operation in progress on this machine, and stays as it is.
     """
     path, text = state.folder / name, file.content.decode(errors="replace")
     if not path.exists():
@@ -530,7 +537,10 @@ def _merge_lines(path: Path, theirs: str) -> list[str]:
 
 
 def _plan_line_file(path: Path, lines: list[str]) -> Iterator[ImportedFile]:
-    """Yield an import that sets a file to `lines`, unless it has all of them. If it loses a line, a copy is kept."""
+    """Yield an import that sets a file to `lines`, unless the file already has all of them.
+
+    If the file would lose a line, a copy of it is kept.
+    """
     present = _read_lines(path)
     if added := [line for line in lines if line not in present]:
         merged = BackupFile("".join(f"{line}\n" for line in lines).encode(), time.time())

@@ -1,11 +1,13 @@
 """Adapts the Marathon instances in a backup to where their persistent volumes are now, before a restore writes them.
 
-An instance is one running copy of an app or pod, stored as a JSON record in Marathon's state. Marathon gives an
-instance with a "hold" its volumes, but starts no task for it. So every instance whose volumes must be filled from the
-backup is written with a hold, which is released once they are filled. The hold's reason identifies the backup, and the
-hold outlasts an interrupted restore.
+An instance is one running copy of an app or pod, stored as a JSON record in Marathon's state. If an instance has a
+"hold", Marathon creates its volumes, but starts no task for it. So every instance whose volumes must be filled from the
+backup is written with a hold, which is released once they are filled. The hold has a "reason", a text that identifies
+the backup, and it outlasts an interrupted restore.
 
-In this module, `backup` is the state from the backup file, and `present` is the cluster's current state.
+In this module, `backup` is the state from the backup file, and `present` is the cluster's current state. `on_agents` is
+what the agents report that they have. `trees.can_stay` tells from it whether an instance's agent, task or volumes may
+still exist.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Contents, Data, UnsavedInstance, Znode
 
 Record = Mapping[str, Any]
+"""An instance as Marathon stores it. Its field `app` is a pair of the app's id and version."""
 RESTORE = "the restore of the backup made "
 """How the reason of every hold that a restore sets begins."""
 IN_PROGRESS = ("hold", "move", "spare")
@@ -180,8 +183,9 @@ def _move_to_present_place(instance: Record, present: Record) -> Record:
 
 
 def _strip_placement(instance: Record, present: Record) -> Record:
-    """Return the instance without its agent, volumes and tasks. Its incarnation is raised, so that task ids stay
-    unique.
+    """Return the instance without its agent, volumes and tasks.
+
+    Its incarnation, a counter that is part of each task id, is raised so that task ids stay unique.
     """
     return {
         **_drop_fields(instance, *PLACE, *TASKS),

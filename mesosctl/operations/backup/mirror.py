@@ -26,7 +26,7 @@ AT_ONCE = 256
 _VALUE = re.compile(r".*/registry/[0-9a-f]{2}/[^/]+")
 """Matches the path of a node in which mesosctl's own Mesos or Marathon stores a value.
 
-Nearly all nodes are such values. They never have children, so not asking for those saves half the requests.
+Nearly all nodes are of this kind. They never have children, so not asking for their children saves half the requests.
 """
 
 Request = tuple[Callable[[str], Any], str]
@@ -63,8 +63,9 @@ class Mirror:
         return not self._unread and not self._changed
 
     def fill(self) -> None:
-        """Read every node once. The copy may still be inconsistent afterwards. Raises ForeignError or
-        KazooException.
+        """Read every node once. The copy may still be inconsistent afterwards.
+
+        Raises ForeignError if ZooKeeper denies access to a node, and KazooException for other failures.
         """
         while self._unread:
             self._update(self._unread)
@@ -87,9 +88,7 @@ class Mirror:
             level = [child for _, node in nodes for child in node.children]
 
     def _update(self, paths: set[str]) -> None:
-        """Read these nodes into the copy, drop those that no longer exist, and note their unknown children as
-        unread.
-        """
+        """Read these nodes into the copy, and drop those that no longer exist. Note any new children as unread."""
         read = self._read(sorted(paths))
         for path in paths:
             self._nodes.pop(path, None)
@@ -139,7 +138,7 @@ class Mirror:
         """Return the paths of all watch events that arrived before the last response, and forget those events.
 
         kazoo delivers events on its own thread, which may lag behind the responses. So the events are collected by a
-        callback on that thread, which runs after all earlier ones.
+        callback that is queued on that thread, behind all events that have arrived.
         """
         events: list[WatchedEvent] = []
         is_taken = threading.Event()

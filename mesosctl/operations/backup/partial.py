@@ -43,8 +43,9 @@ _EXPLANATIONS: dict[str, str] = {
 def may_stop(app: str, selection: Collection[str], unavailable_apps: Collection[str]) -> bool:
     """Return whether `app` may be stopped for the backup, although instances of `unavailable_apps` are down.
 
-    If any are down, the operator must have selected the app, by its id or by a group. A group does not count if it also
-    contains an unavailable app: a nightly job may select the group of all members of a database.
+    If any instances are down, the operator must have listed the app in `selection`, by its own id or by that of a
+    group. A group does not count if it also contains an unavailable app, because its apps may be the members of one
+    database, and a nightly job may select that group routinely.
     """
     if not unavailable_apps:
         return True

@@ -34,11 +34,13 @@ def is_personal(path: Path) -> bool:
 
 
 def is_borrowed_identity(path: Path) -> bool:
-    """Return whether a key in the cluster's state folder is really the user's personal key.
+    """Return whether a key in mesosctl's state folder for a cluster is really the user's personal key.
 
-    It is if it is a link into ~/.ssh, or a copy of one of the `id_*` keys there. The reverse cases are common and
-    harmless, and do not count: a master has the cluster's nodes' key in its ~/.ssh, and users put a link to the
-    cluster's operator's key there.
+    That is the case if the file is a link into ~/.ssh, or a copy of one of the `id_*` keys there.
+
+    A cluster's own key may also appear in ~/.ssh, which is common and harmless, and does not count. A master has the
+    key with which it reaches the other hosts (`NODE_KEY`) there, and users add a link to the key that mesosctl logs in
+    with.
     """
     key = _read_private_key(path)
     if not key:

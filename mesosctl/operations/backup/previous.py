@@ -47,8 +47,9 @@ def write_over(
 
 
 def _keep_if_needed(path: Path, new: Contents, passphrase: Secret) -> KeptBackup | None:
-    """Give the existing file another name just before `new` replaces it, unless nothing would be lost. Raises
-    OSError.
+    """Give the existing file another name just before `new` replaces it, unless nothing would be lost.
+
+    Raises OSError.
     """
     if not path.exists() or not (reason := _explain_why_to_keep(path, new, passphrase)):
         return None
@@ -86,13 +87,13 @@ def _explain_why_to_keep(path: Path, new: Contents, passphrase: Secret) -> str:
     if old.cluster != new.cluster:
         return f"it belongs to the cluster {old.cluster}"
 
-    # Compare names, not numbers: an app that was started to test the new hosts does not replace the lost apps. A kind
-    # counts as missing if the new backup has none of the old names.
+    # Compare the names of apps and jobs, not their counts: an app that was started to test new hosts does not replace
+    # the lost apps. A kind, such as "apps", counts as missing only if the new backup has none of its old names.
     before, after = _list_valuable_names(old), _list_valuable_names(new)
     missing = [kind for kind, names in before.items() if names and names.isdisjoint(after[kind])]
 
-    # Every single volume counts. Compare ids, because an app that was created again has the same name but an empty
-    # volume.
+    # By contrast, a single missing volume is enough. Compare ids, because an app that was created again has the same
+    # name but an empty volume.
     saved = {volume.id for volume in new.volumes}
     if apps := sorted({volume.app for volume in old.volumes if volume.id not in saved}):
         missing.append(f"volume data for {list_some(apps, 'in all')}")
@@ -100,7 +101,10 @@ def _explain_why_to_keep(path: Path, new: Contents, passphrase: Secret) -> str:
 
 
 def _list_valuable_names(backup: Contents) -> dict[str, set[str]]:
-    """Return the names of a backup's apps and jobs by kind, and the cluster's name if the backup has the CA's key."""
+    """Return the names of what a backup has, by kind: its apps, its jobs, and the private key of the CA.
+
+    The key has no name, so the cluster's name stands for it.
+    """
     return {
         "apps": set(trees.list_app_versions(backup.data)) if backup.data else set(),
         "jobs": set(trees.list_jobs(backup.data)) if backup.data else set(),

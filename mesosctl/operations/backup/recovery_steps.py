@@ -46,7 +46,7 @@ def plan_start(context: ClusterReader) -> PlannedRun:
 
 
 def _list_losses_to_accept(context: ClusterReader) -> list[str]:
-    """Return the id of the refusal about lost ZooKeeper data if that refusal applies, so that it can be overridden."""
+    """Return the id of the safety check against lost ZooKeeper data, if that check would fail, to override it."""
     return [disasters.LOST_DATA] if disasters.detect_lost_data(context.cluster, context.facts) else []
 
 

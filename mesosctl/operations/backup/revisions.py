@@ -1,8 +1,9 @@
-"""Revision numbers that tell which of two control machines has the newer version of a file that people edit.
+"""Revision numbers that tell which of two operators' machines has the newer version of a file that people edit.
 
 `mesosctl state import` needs this for files such as the inventory. Modification times would not work, because copying
 and checking out change them. Instead, a machine records each file's digest whenever it exports or imports, together
-with a number that grows when the content has changed since the last time. These "notes" are included in the export.
+with a number that grows when the content has changed since the last time. These records are called "notes". They are
+stored as JSON, and included in the export.
 """
 
 from __future__ import annotations

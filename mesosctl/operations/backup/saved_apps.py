@@ -1,8 +1,9 @@
 """Extracts individual apps and pods from a backup, for `mesosctl restore --app`.
 
-A backup holds Marathon's whole state (`Data`) as records by key, and the data of persistent volumes as streams.
-`select` turns the chosen apps into `SavedApp` objects, each with its definition and the saved volumes of each of its
-instances.
+A backup holds Marathon's whole state (`Data`) as records by key, and the data of persistent volumes as streams. The
+record `app:ID` or `pod:ID` holds only the current version, and `app:ID@VERSION` or `pod:ID@VERSION` holds the
+definition. `select` turns the chosen apps into `SavedApp` objects, each with its definition and the saved volumes of
+each of its instances.
 """
 
 from __future__ import annotations
@@ -33,9 +34,7 @@ class SavedInstance:
 
     id: str
     hostname: str
-    """The stable host name of its container, or "" if it had none. A program may have stored its data under this
-    name.
-    """
+    """The stable host name of its container, or "" if it had none. A program may have stored data under this name."""
     is_suspended: bool
     volumes: Sequence[SavedVolume]
 
@@ -60,6 +59,7 @@ class SavedApp:
 
     @property
     def is_never_root(self) -> bool:
+        """Whether Marathon had marked the app so that agents must not run its tasks as root."""
         return isinstance(self.spec, App) and self.spec.is_never_root
 
     @property
@@ -86,6 +86,7 @@ def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str
     Marathon, or if a selected id matches nothing.
     """
     ids = sorted(trees.list_app_versions(data))
+    # Only the Marathon that mesosctl ships has a registry node.
     if ids and trees.REGISTRY not in data.marathon:
         raise RefusedError(
             "the backup is from Apache's Marathon, whose state can only be restored as a whole; nothing was changed",
@@ -120,10 +121,9 @@ def list_groups(data: Data, selection: Collection[str]) -> Iterator[Spec]:
 
 
 def keep_only_definitions(data: Data, kept: Collection[RunSpec]) -> Data:
-    """Return a copy of the backup's data that contains only the `kept` definitions, instead of its own versions of
-    them.
-    """
+    """Return a copy of the backup's data with only the apps and pods in `kept`, and with these definitions for them."""
     records = trees.decode_records(data)
+    # None removes a record, so start by removing all of them.
     changes: dict[str, Any] = dict.fromkeys(records)
     for spec in kept:
         key = _find_record_key(records, spec.id)
