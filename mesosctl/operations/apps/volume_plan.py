@@ -208,14 +208,15 @@ class VolumePlanner:
         A move goes to the best agent that the app's constraints allow and that has room. That room is then counted as
         used.
         """
-        has_usable_spare = resident.move is MoveStage.RESERVED or resident.awaits_first_start
         if any(volume.id not in reported_volumes for volume in site.volumes):
             fix = "`mesosctl doctor` says why; its disk may not be mounted"
             return self._find_permanent_loss(resident) or Hindrance(
                 app=resident.app, reason="the agent does not report it", fix=fix
             )
 
-        # Continue a move for which volumes have already been reserved on a usable agent.
+        # If an earlier move has left a spare site on a usable agent, go there. That site either waits for the data, or
+        # has the original data of an instance that has not yet run on its copy.
+        has_usable_spare = resident.move is MoveStage.RESERVED or resident.awaits_first_start
         if has_usable_spare and resident.spare and resident.spare.host in self._free:
             return _make_move(resident, site, resident.spare.host)
 
@@ -244,16 +245,14 @@ class VolumePlanner:
 
         For an agent that is not registered, only the constraints on its hostname can be checked.
         """
-        registered, _ = allowed_agents(workload, list(self._agents.values()), ())
+        allowed, _ = allowed_agents(workload, list(self._agents.values()), placed=())
         absent = [agent for agent in self._absent if allowed_hostnames(workload.spec, [agent.hostname])]
-        return [
-            *(
-                agent
-                for agent in registered
-                if not list_lacking_resources(requirements.sum_resources_with_volumes(workload), agent.total)
-            ),
-            *absent,
+        large_enough = [
+            agent
+            for agent in allowed
+            if not list_lacking_resources(requirements.sum_resources_with_volumes(workload), agent.total)
         ]
+        return [*large_enough, *absent]
 
     def _find_permanent_loss(self, resident: Resident) -> VolumeLoss | None:
         """Return a loss with its reason if no other agent could ever run the instance, or None if one might."""
@@ -262,19 +261,15 @@ class VolumePlanner:
             return None
 
         others = [*self._agents.values(), *self._absent]
-        allowed, rules = allowed_agents(workload, others, ())
+        allowed, constraints = allowed_agents(workload, others, ())
         if not others:
             cause, reason = LossCause.NO_ROOM, "the inventory has no other agent"
         elif not allowed:
-            cause, reason = LossCause.PINNED, f"no other agent meets its constraints: {', '.join(rules)}"
+            cause, reason = LossCause.PINNED, f"no other agent meets its constraints: {', '.join(constraints)}"
         else:
-            short_of = min(
-                (
-                    list_lacking_resources(requirements.sum_resources_with_volumes(workload), agent.total)
-                    for agent in allowed
-                ),
-                key=len,
-            )
+            needs = requirements.sum_resources_with_volumes(workload)
+            # Report the agent that lacks the fewest kinds of resources.
+            short_of = min((list_lacking_resources(needs, agent.total) for agent in allowed), key=len)
             cause, reason = LossCause.NO_ROOM, f"no other agent has enough {' and '.join(short_of)}, even when empty"
         return VolumeLoss(app=resident.app, instance=resident.id, cause=cause, reason=reason)
 
@@ -289,13 +284,8 @@ class VolumePlanner:
             reason = f"no agent that could take it is responding ({names})"
             fix = f"bring {names} back (`mesosctl doctor` says what is wrong), or add an agent"
         elif allowed := self._list_allowed_hostnames(workload):
-            short_of = min(
-                (
-                    list_lacking_resources(requirements.sum_resources_with_volumes(workload), self._free[name])
-                    for name in allowed
-                ),
-                key=len,
-            )
+            needs = requirements.sum_resources_with_volumes(workload)
+            short_of = min((list_lacking_resources(needs, self._free[name]) for name in allowed), key=len)
             reason = f"no other agent has enough free {' and '.join(short_of)}"
             fix = "make room (`mesosctl nodes` shows what is in use), or add an agent"
         else:

@@ -58,7 +58,9 @@ MAX_FILE = 1024 * 1024
 """The size limit in bytes for exporting a file that the inventory refers to. Secrets and keys are smaller."""
 KEPT = ".before-import"
 """The suffix of the copy that an import keeps of a file that it replaces."""
-REVISIONS = ClusterState(Path()).revisions.name
+_STATE_LAYOUT = ClusterState(Path())
+"""A state folder without a location, which only serves to look up the names of its files."""
+REVISIONS = _STATE_LAYOUT.revisions.name
 OPERATOR_KEY = "operator's key"
 PERSONAL_KEY = "personal-key"
 """The id with which the user accepts the personal SSH keys in an export: `--accept personal-key`."""
@@ -104,13 +106,14 @@ def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Dat
         state={
             path.name: _read_backup_file(path)
             for path in _list_exported_state_files(cluster)
+            # Skip a key that is really the user's personal SSH key.
             if not personal_files.is_borrowed_identity(path)
         },
         data=data,
     )
 
-    notes = BackupFile(revisions.format_notes(_compute_revisions(contents)), contents.made)
-    return replace(contents, state={**contents.state, REVISIONS: notes})
+    revisions_file = BackupFile(revisions.format_notes(_compute_revisions(contents)), contents.made)
+    return replace(contents, state={**contents.state, REVISIONS: revisions_file})
 
 
 def find_state_folder(contents: Contents, inventory: Path | None = None) -> ClusterState:
@@ -123,12 +126,11 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
     name = contents.cluster
     if inventory and inventory.exists():
         cluster = read_bytes(inventory.read_bytes(), inventory, require_secrets=False).cluster
-        if (
-            cluster
-            and cluster.name == name
-            and read_known_routes(ClusterState(cluster.state_dir)) & folders.collect_routes(cluster.hosts)
-        ):
-            return ClusterState(cluster.state_dir)
+        if cluster and cluster.name == name:
+            # A "route" identifies a host by how SSH reaches it.
+            known_routes = read_known_routes(ClusterState(cluster.state_dir))
+            if not known_routes.isdisjoint(folders.collect_routes(cluster.hosts)):
+                return ClusterState(cluster.state_dir)
 
     first_folder = list_folders_named(name)[0]
     record = parse_record(_decode_file(dict(contents.state), first_folder.record.name))
@@ -151,9 +153,9 @@ def record_revisions(contents: Contents, inventory: Path | None = None) -> None:
     """Store the revisions of the files that this machine has just exported or imported. Raises MesosctlError."""
     state = find_state_folder(contents, inventory)
     with lock_state_folder(state):
-        noted = _read_recorded_revisions(state)
-        known = {name: revision for name, revision in noted.items() if revision.number}
-        write_private(state.revisions, revisions.format_notes(known | _find_newer_revisions(contents, noted)))
+        recorded = _read_recorded_revisions(state)
+        known = {name: revision for name, revision in recorded.items() if revision.number}
+        write_private(state.revisions, revisions.format_notes(known | _find_newer_revisions(contents, recorded)))
 
 
 @contextmanager
@@ -246,7 +248,7 @@ def list_registry_names(contents: Contents) -> list[str]:
 def list_user_names(contents: Contents) -> list[str]:
     """Return the names of the active users in an export, or none if its list of users is missing or damaged."""
     with suppress(KeyError, ValueError):
-        listed = parse_users(contents.state[ClusterState(Path()).users.name].content)
+        listed = parse_users(contents.state[_STATE_LAYOUT.users.name].content)
         return sorted(user.name for user in listed if user.is_active)
     return []
 
@@ -258,7 +260,8 @@ def plan_import(contents: Contents, inventory: Path, accepted: Collection[str] =
     `--accept`. Raises RefusedError if this machine has another cluster's inventory or CA there, or if the export's
     files are damaged or come from a later release.
     """
-    if format_number := _decode_file(dict(contents.state), ClusterState(Path()).format.name):
+    # Only a later release that has changed the state folder's layout writes this file.
+    if format_number := _decode_file(dict(contents.state), _STATE_LAYOUT.format.name):
         raise RefusedError(
             f"the control machine's files are in format {format_number.strip()}, which this release does not support",
             fix=f"install the mesosctl of {contents.by}, or a newer one",
@@ -281,10 +284,11 @@ def plan_import(contents: Contents, inventory: Path, accepted: Collection[str] =
         inventory, contents.inventory, "inventory", is_news=INVENTORY in newer_files, is_damaged=is_damaged
     )
 
-    folder, left_out = inventory.absolute().parent, find_withheld_files(contents, inventory, accepted)
+    folder = inventory.absolute().parent
+    withheld = find_withheld_files(contents, inventory, accepted)
     for name, file in contents.files.items():
         path = Path(os.path.normpath(folder / name))
-        if path.is_relative_to(folder) and name not in left_out:
+        if path.is_relative_to(folder) and name not in withheld:
             yield from _plan_edited_file(path, file, "file of the inventory", is_news=f"./{name}" in newer_files)
 
     yield from _plan_vault_files(state, contents, may_replace=vault_merge.OTHER_AUTHORITY in accepted)
@@ -365,7 +369,7 @@ def _read_recorded_revisions(state: ClusterState) -> dict[str, Revision]:
     return defaultdict(Revision, revisions.parse(_read_if_exists(state.revisions)))
 
 
-def _find_newer_revisions(contents: Contents, noted: dict[str, Revision]) -> dict[str, Revision]:
+def _find_newer_revisions(contents: Contents, recorded: dict[str, Revision]) -> dict[str, Revision]:
     """Return the revisions in an export that this machine has not seen yet, by file name.
 
     An export without revision numbers counts as older than any revision that this machine has recorded.
@@ -374,8 +378,8 @@ def _find_newer_revisions(contents: Contents, noted: dict[str, Revision]) -> dic
 
     newer: dict[str, Revision] = {}
     for name, revision in _compute_revisions(contents).items():
-        is_comparable = has_revision_numbers or not noted[name].number
-        if is_comparable and revision.is_news_to(noted[name]):
+        is_comparable = has_revision_numbers or not recorded[name].number
+        if is_comparable and revision.is_news_to(recorded[name]):
             newer[name] = revision
     return newer
 
@@ -383,9 +387,9 @@ def _find_newer_revisions(contents: Contents, noted: dict[str, Revision]) -> dic
 def _compute_revisions(contents: Contents) -> dict[str, Revision]:
     """Return the revisions of an export's inventory, of the files that it refers to, and of its known_hosts."""
     files = {INVENTORY: contents.inventory, **{f"./{name}": file for name, file in contents.files.items()}}
-    files |= {name: file for name, file in contents.state.items() if name == ClusterState(Path()).known_hosts.name}
-    notes = contents.state[REVISIONS].content if REVISIONS in contents.state else b""
-    return revisions.compute_current(notes, {name: file.content for name, file in files.items()})
+    files |= {name: file for name, file in contents.state.items() if name == _STATE_LAYOUT.known_hosts.name}
+    recorded = contents.state[REVISIONS].content if REVISIONS in contents.state else b""
+    return revisions.compute_current(recorded, {name: file.content for name, file in files.items()})
 
 
 def _plan_edited_file(
@@ -480,9 +484,11 @@ def _plan_state_files(state: ClusterState, contents: Contents, *, has_newer_host
         (state.operator_key, state.operator_public, OPERATOR_KEY),
         (state.node_key, state.node_public, "nodes' key"),
     ):
+        # Take the private key and its companions, such as `.pub`, out of `theirs`.
         key_files = {name: theirs.pop(name) for name in list(theirs) if name.partition(".")[0] == private.name}
         if private == state.operator_key and state.inventories.exists() and not private.exists():
-            # This machine has reached the cluster without an operator's key, so it need not borrow a colleague's.
+            # `state.inventories` exists once this machine has worked with the cluster. It has done so without an
+            # operator's key, so it need not borrow a colleague's.
             continue
         yield from _plan_ssh_key(private, public, key_files, revoked, what)
 
@@ -544,7 +550,8 @@ def _plan_line_file(path: Path, lines: list[str]) -> Iterator[ImportedFile]:
     present = _read_lines(path)
     if added := [line for line in lines if line not in present]:
         merged = BackupFile("".join(f"{line}\n" for line in lines).encode(), time.time())
-        yield ImportedFile(path, merged, _describe_addition(path.name, added), keeps=not set(present) <= set(lines))
+        loses_lines = not set(present) <= set(lines)
+        yield ImportedFile(path, merged, _describe_addition(path.name, added), keeps=loses_lines)
 
 
 def _plan_users_file(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
@@ -562,17 +569,18 @@ def _plan_secret_keys_file(path: Path, file: BackupFile) -> Iterator[ImportedFil
     present = path.read_bytes()
     ours = parse_keys(present)
     if (merged := merge_keys(ours, parse_keys(file.content))) != ours:
-        what, is_damaged = "keys of the apps' secrets: added", present != format_keys(ours).encode()
+        what = "keys of the apps' secrets: added"
+        is_damaged = present != format_keys(ours).encode()
         yield ImportedFile(path, BackupFile(format_keys(merged).encode(), time.time()), what, keeps=is_damaged)
 
 
 def _describe_addition(name: str, added: list[str]) -> str:
     """Return the user's description of what the state file `name` gains, such as "3 host keys"."""
-    if name == ClusterState(Path()).secret_keys.name:
+    if name == _STATE_LAYOUT.secret_keys.name:
         return "keys of the apps' secrets: new"
-    if name == ClusterState(Path()).users.name:
+    if name == _STATE_LAYOUT.users.name:
         return "users: new"
-    if name == ClusterState(Path()).record.name:
+    if name == _STATE_LAYOUT.record.name:
         return "the cluster's record: new"
 
     number = len(added)

@@ -121,9 +121,11 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
     backup is put on hold for filling if its volumes are lost, were left unfilled by an earlier restore, or are to be
     replaced.
     """
+    # The present instances are relevant only if Marathon will keep its present framework id.
     is_same_framework = trees.choose_framework_id(backup, present, on_agents) == trees.find_framework_id(present)
     present_instances = {id: instance for _, id, instance in trees.iter_instances(present)} if is_same_framework else {}
-    known_agents, nodes = trees.list_agent_ids(present), dict(backup.marathon)
+    known_agents = trees.list_agent_ids(present)
+    nodes = dict(backup.marathon)
 
     for path, id, stored in trees.iter_instances(backup):
         instance = _drop_fields(stored, *IN_PROGRESS)
@@ -141,10 +143,9 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
         is_lost = not trees.can_stay(instance, known_agents, on_agents)
         needs_filling = is_lost or is_unfilled or id in filling.replaced
         if id in filling.saved and needs_filling:
-            instance = {
-                **(_strip_placement(instance, present_instance) if is_lost else instance),
-                "hold": {"reason": filling.reason},
-            }
+            if is_lost:
+                instance = _strip_placement(instance, present_instance)
+            instance = {**instance, "hold": {"reason": filling.reason}}
 
         if instance != stored:
             nodes[path] = Znode(json.dumps(instance).encode())

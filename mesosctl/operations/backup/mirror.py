@@ -120,7 +120,8 @@ class Mirror:
             if names is None or acl_response is None:
                 continue
 
-            acl = tuple((entry.perms, entry.id.scheme, entry.id.id) for entry in acl_response[0])
+            acl_entries, _ = acl_response
+            acl = tuple((entry.perms, entry.id.scheme, entry.id.id) for entry in acl_entries)
             children = tuple(f"{path}/{name}" for name in sorted(names) if f"{path}/{name}" not in self._without)
             nodes[path] = _Node(Znode(data, acl), is_ephemeral=bool(stat.ephemeralOwner), children=children)
         return nodes
@@ -167,7 +168,8 @@ def send_requests(requests: Sequence[Request], *, may_fail: tuple[type[KazooExce
     for start in range(0, len(requests), AT_ONCE):
         sent = [(path, ask(path)) for ask, path in requests[start : start + AT_ONCE]]
         # Responses arrive in order. Waiting for the last ensures that an error leaves no request outstanding.
-        sent[-1][1].wait()
+        _, last_result = sent[-1]
+        last_result.wait()
         for path, result in sent:
             try:
                 received.append(result.get())

@@ -62,8 +62,10 @@ def describe_gaps(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
     """Yield a line for each reason why instances were left out, with the affected apps and their hosts."""
     for reason in dict.fromkeys(instance.reason for instance in unsaved):
         affected = [instance for instance in unsaved if instance.reason == reason]
-        places = {f"{instance.app} on {instance.host}" if instance.host else instance.app for instance in affected}
-        yield f"{', '.join(sorted(places))}: {_EXPLANATIONS.get(reason, reason)}"
+        descriptions = {
+            f"{instance.app} on {instance.host}" if instance.host else instance.app for instance in affected
+        }
+        yield f"{', '.join(sorted(descriptions))}: {_EXPLANATIONS.get(reason, reason)}"
 
 
 def build_error(file: Path, written: BackupWritten, cause: MesosctlError | None) -> MesosctlError:

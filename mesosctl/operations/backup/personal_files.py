@@ -88,7 +88,8 @@ def _list_own_ssh_files() -> Iterator[Path]:
     for own_folder in _list_own_ssh_folders():
         for folder, subfolders, names in os.walk(own_folder, followlinks=True):
             real = os.path.realpath(folder)
-            leads_back = real in seen or (real != str(own_folder) and own_folder.is_relative_to(real))
+            is_above_own_folder = real != str(own_folder) and own_folder.is_relative_to(real)
+            leads_back = real in seen or is_above_own_folder
             seen.add(real)
             if leads_back:
                 subfolders.clear()

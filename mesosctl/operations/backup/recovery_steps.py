@@ -57,7 +57,8 @@ def start_zookeeper(context: ClusterWriter, otherwise: str) -> ClusterWriter:
     """
     context = context.accepting(*_list_losses_to_accept(context))
     directories = Step(Stage("directories", "ZooKeeper's directories", ()), _list_data_dir_resources)
-    run_steps(context, [directories, services.make_start_steps()[0]], otherwise)
+    start_zookeeper_step = services.make_start_steps()[0]
+    run_steps(context, [directories, start_zookeeper_step], otherwise)
     return context
 
 
