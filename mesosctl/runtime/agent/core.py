@@ -5,6 +5,14 @@ synchronous and does no I/O. It acts through `AgentEffects`, and gets the time f
 
 It behaves like Apache Mesos (src/slave/slave.cpp). A message that comes too early waits, one that comes too late is
 dropped, and every task that was accepted ends with a terminal status.
+
+Words used here:
+
+    Ending       the reason and the message for the terminal status of a task that the agent ends itself
+    claim        The agent "claims" the resources that it registers with. If tasks and reservations hold more than
+                 the machine has, for example after it was shrunk, the agent claims that much (see `capacity.py`).
+    retire       to move a finished executor or framework to the history
+    adopt        to watch an executor that an earlier agent process has started, and that still runs
 """
 
 from __future__ import annotations
@@ -100,9 +108,9 @@ class Agent:
     ) -> None:
         self.info = info
         self.real_resources = Resources.from_messages(info.resources)
-        """What the agent really has, by its flags and its machine.
+        """The resources that the agent really has, according to its flags and its machine.
 
-        `info` claims more for as long as tasks and reservations hold more (see `capacity.py`).
+        `info.resources` claims more than that while tasks and reservations hold more.
         """
         self.master: MasterInfo | None = None
         """Set while the agent is registered."""
@@ -125,7 +133,10 @@ class Agent:
         """How often an agent has been started on this work directory before."""
         self._registrations = 0
         self.missing: set[str] = set()
-        """Recovered containers whose executors have not subscribed again yet."""
+        """The ids of the recovered containers whose executors have not subscribed again yet.
+
+        The agent does not register with the master while there are any.
+        """
 
         self._settings = settings
         self._clock = clock
@@ -218,6 +229,7 @@ class Agent:
             case agent_protocol.UpdateFramework():
                 if message.framework.id and message.framework.id.value in self.registry.frameworks:
                     self.registry.add_or_update_framework(message.framework)
+                    # The framework may have a new scheduler, so send its unacknowledged status updates again at once.
                     self.registry.updates.repeat(message.framework.id)
             case _:
                 log.warning("Ignoring an unexpected %s from the master", type(message).__name__)
@@ -264,7 +276,7 @@ class Agent:
     def _check_volumes(self, info: ExecutorInfo, tasks: tuple[TaskInfo, ...]) -> tuple[TaskState, Ending] | None:
         """Return the state and reason with which to reject tasks that need an unusable volume, or None.
 
-        Before it rejects them, the agent tries once more to create the volume.
+        Before it rejects the tasks, the agent tries once more to create the volume.
         """
         if not self.set_aside:
             return None
@@ -422,6 +434,7 @@ class Agent:
         framework = self.registry.frameworks.get(framework_id.value)
         self.registry.updates.drop_framework(framework_id)
         if framework is None or framework.terminating:
+            # Mark a framework that is already in the history too, so that a new master is told of its shutdown.
             if framework := self.registry.completed_frameworks.get(framework_id.value):
                 framework.terminating = True
             return
@@ -451,8 +464,8 @@ class Agent:
     ) -> None:
         """Accept an executor that subscribes, for the first time or again, and send it its queued tasks.
 
-        The status updates that it could not deliver earlier are handled, and tasks that never reached it are ended. An
-        executor that is already meant to stop is told to shut down instead.
+        The agent handles the status updates that the executor could not deliver earlier, and ends the tasks that never
+        reached the executor. An executor that is already meant to stop is told to shut down instead.
         """
         if framework.terminating or executor.state in (ExecutorState.TERMINATING, ExecutorState.TERMINATED):
             self._effects.send_to_executor(executor.container_id, events.make_shutdown_event())
@@ -517,10 +530,10 @@ class Agent:
         self._claim_held()
 
     def _recover_executors(self, recovered: RecoveredState) -> None:
-        """Take over the id of the previous agent process, and its executors and tasks.
+        """Take over the agent id, the executors and the tasks of the previous agent process.
 
-        Executors that may still be running are adopted. The others count as exited: all of them after a reboot of the
-        host, and otherwise those whose process was never started.
+        Executors that may still be running are adopted. An executor counts as exited if the host was rebooted, or if
+        its process was never started.
         """
         assert recovered.info is not None
         assert recovered.info.id is not None
@@ -602,7 +615,8 @@ class Agent:
         """
         if executor.container_id in self.missing:
             log.warning("Executor %s keeps running without this agent, whose certificate is out of date", executor.id)
-            # Stop waiting for the executor, or the master would consider its tasks unreachable.
+            # Let the agent register without waiting for the executor, or the master would consider its tasks
+            # unreachable.
             self.missing.remove(executor.container_id)
         executor.timer = self._clock.after(_CERTIFICATE_CHECK_SECONDS, partial(self._recheck_certificate, executor))
 

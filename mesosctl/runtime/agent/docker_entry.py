@@ -1,6 +1,6 @@
-"""Decides whether it is safe to let a `deploy` login run a command in a task's Docker container.
+"""Decides whether it is safe to let an API user of the kind `deploy` run a command in a task's Docker container.
 
-Such a login may manage its own apps, but must not become root on a host. `container_rights.py` explains the rules, and
+Such users may manage their own apps, but must not become root on a host. `container_rights.py` explains the rules, and
 this module applies them to a running container.
 """
 
@@ -20,8 +20,8 @@ def reaches_host_as_root(executor: ExecutorRecord) -> bool:
     """Check whether a command in an executor's Docker container could act as root on the host.
 
     It could if the container is privileged, has a Docker option that is not known to be harmless, or mounts a path
-    outside its sandbox. It also could if the container shares anything with the host and the command can be root inside
-    it.
+    outside its sandbox. It also could if the container shares anything with the host, and the command is root in the
+    container or can become root there.
     """
     container = executor.info.container
     assert container is not None
@@ -67,6 +67,7 @@ def _has_unprivileged_user(executor: ExecutorRecord, container: ContainerInfo, p
     if container.type is ContainerInfo.Type.MESOS:
         return not is_root(executor.user)
     user = executor.info.command.user if executor.info.command else None
+    # `is_root` looks the user up on the host, and counts an unknown one as root. So a numeric id is checked separately.
     return not is_root(user) or _is_nonzero_uid((user or "").partition(":")[0])
 
 

@@ -1,7 +1,8 @@
 """Tells the agent's garbage collector what it can delete on the disks of the Docker engine.
 
-That is the finished containers that this agent created, and the images that it pulled and no longer needs. The
-collector (`collector.py`) decides whether to delete them, and `garbage.py` defines the interface.
+It can delete the finished containers that this agent created, and the images that the agent pulled and no longer needs.
+The collector (`collector.py`) decides whether to delete them. `garbage.py` defines the interface, in which a `Garbage`
+is one such item. An item without a function to remove it is one that may still be needed.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ _CONTAINERD_ROOT, _CONTAINERD_CONFIGURATION = Path("/var/lib/containerd"), Path(
 _ANONYMOUS_VOLUME_NAME = re.compile("[0-9a-f]{64}")
 """Matches the name that Docker generates for an anonymous volume."""
 _SMALLEST_FILE = 4096
-"""The least space that a file takes up, in bytes. It is used to estimate the inodes of an image."""
+"""The least space that a file takes up. It is used to estimate the inodes of an image."""
 _INFO_SECONDS, _ANSWER_SECONDS, _REMOVAL_SECONDS = 5.0, 20.0, 120.0
 """Timeouts for calls to the engine. It often hangs on a full disk, and must not hold up the collector."""
 _ASK_AGAIN_SECONDS, _RETRY_SECONDS = 3600.0, 60.0
@@ -40,7 +41,7 @@ _ASK_AGAIN_SECONDS, _RETRY_SECONDS = 3600.0, 60.0
 
 
 class DockerGarbage:
-    """The `Owner` of finished containers and unused images.
+    """Lists finished containers and unused images for the collector. It implements the interface `Owner`.
 
     Register it with the collector only after the agent has recovered, because only then is it known which containers
     are still needed.

@@ -35,15 +35,15 @@ class AgentEffects(Protocol):
         """Set the limits of the executor's container to the resources of its current tasks."""
 
     def find_exceeded_limit(self, executor: ExecutorRecord) -> Ending | None:
-        """Return the resource limit that the container has exceeded, or None."""
+        """Return the reason to end the container if it has exceeded a resource limit, or else None."""
 
     def destroy(self, executor: ExecutorRecord) -> None:
         """Kill all processes of the container. `Agent.container_exited` is then called, unless it already was."""
 
     def adopt(self, executor: ExecutorRecord) -> None:
-        """Watch a container that the previous agent process launched, using the executor's `pid` and `started`.
+        """Watch a container that the previous agent process launched, using the executor's pid and start time.
 
-        `Agent.container_exited` is called once it has exited, which may be at once.
+        `Agent.container_exited` is called once the container has exited, which may be at once.
         """
 
     def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
@@ -56,7 +56,9 @@ class AgentEffects(Protocol):
         """Create the persistent volumes that are missing. Returns those that cannot be created."""
 
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        """Move the destroyed volumes to the trash, and fill new volumes with any data that is waiting for them."""
+        """Move the destroyed volumes to the trash, and fill each new volume with any data that is being restored to
+        it.
+        """
 
     def link_task_volumes(self, executor: ExecutorRecord) -> None:
         """Link persistent volumes into the sandbox for tasks that were added after the executor was launched."""

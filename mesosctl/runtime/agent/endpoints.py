@@ -1,6 +1,7 @@
 """Assembles the HTTP routes of an agent: the executor API, the operator API, the JSON endpoints and the web UI.
 
-As in Apache Mesos, each route is also served below `/slave(1)`.
+As in Apache Mesos, each route is also served below `/slave(1)`. A "view" is the JSON that an endpoint returns, and a
+"permit" says what the caller of a request may see and do.
 """
 
 from __future__ import annotations
@@ -55,8 +56,8 @@ def make_routes(
     """Return all routes of the agent, and create the objects that their handlers share.
 
     The handlers of `/state`, `/containers`, `/monitor/statistics` and `/monitor/usage` are defined here, and the others
-    come from their own modules. `counted` returns further metrics from outside the `Agent`, such as those of the
-    containerizers.
+    come from their own modules. `usage` reads the resource usage of containers. `extra_metrics` returns metrics from
+    outside the `Agent`, such as those of the containerizers.
     """
     started, running_since = clock.now(), clock.monotonic()
     shown_flags = flags.format_values()
@@ -113,6 +114,7 @@ def make_routes(
         *common_routes(context),
         *page_routes("agent"),
         view_route("/monitor/usage", serve_usage),
+        # The two paths at the end are also served under their names before Mesos 1.8, such as `/state.json`.
         *with_older_names(
             (
                 view_route("/state", serve_state),

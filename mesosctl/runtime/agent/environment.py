@@ -90,9 +90,9 @@ def make_executor_environment(
 ) -> dict[str, str]:
     """Return all environment variables of an executor's process. Raises LookupError and ValueError.
 
-    In rising order of precedence, they are: the variables of its user, `shared` (from `make_host_variables`), those in
-    its CommandInfo, and the agent's own such as `MESOS_*`. `inherited` is the agent's environment, from which only the
-    TLS settings are taken here. Times are in seconds.
+    In rising order of precedence, they are: the variables of the executor's user, `shared` (from
+    `make_host_variables`), those in the executor's CommandInfo, and those that the agent sets, such as `MESOS_*`.
+    `inherited` is the agent's environment, from which only the TLS settings are taken here. Times are in seconds.
     """
     # If executors authenticate, the agent's libprocess name in MESOS_SLAVE_PID is a secret that lets a libmesos driver
     # register as this executor. The command executor uses the HTTP API instead, and its task must not learn that name.
@@ -148,8 +148,8 @@ def get_tls_file_path(work_dir: str) -> str:
 def write_tls_file(work_dir: str, inherited: Mapping[str, str]) -> None:
     """Write the agent's current TLS variables to `TLS_FILE`. Raises OSError.
 
-    Executors that are already running learn from it how to reconnect. Since they were started, TLS may have been turned
-    off, or the CAs replaced.
+    Executors that are already running learn from that file how to reconnect. Since they were started, TLS may have been
+    turned off, or the CAs replaced.
     """
     path, variables = Path(get_tls_file_path(work_dir)), executor_variables(inherited)
     if not variables and not path.exists():

@@ -29,10 +29,11 @@ class Eviction(msgspec.Struct, frozen=True):
     """One entry of the trash that was deleted early. Times are in seconds since the epoch."""
 
     entry: str = field(name="entry")
+    """The id of the entry in the trash."""
     volume: Resource = field(name="volume")
     deleted: float = field(name="deleted")
     expires: float = field(name="expires")
-    """When the entry would have expired. Until then, somebody may come looking for it."""
+    """When the entry would have expired. Until then, somebody may try to restore it."""
 
 
 class Evictions:

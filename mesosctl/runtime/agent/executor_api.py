@@ -184,5 +184,6 @@ def _find_status_error(call: Call, status: TaskStatus) -> str | None:
 def _find_check_status_error(status: CheckStatusInfo) -> str | None:
     if status.type in (None, CheckInfo.Type.UNKNOWN):
         return "CheckStatusInfo must specify 'type'"
+    # The result of a check is in the field that is named after its type: `command`, `http` or `tcp`.
     name = status.type.value.lower()
     return f"Expecting '{name}' to be set for {status.type} check's status" if getattr(status, name) is None else None

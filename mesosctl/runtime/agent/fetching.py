@@ -1,8 +1,10 @@
 """Downloads the URIs of a task's command into its sandbox, and caches those that are marked with `cache`.
 
-The download itself is done by `mesosctl.runtime.fetcher`, in a separate process that runs as the task's user. The cache
-holds whole files, separately for each user, and is emptied when the agent starts. When it is full, the least recently
-used file is deleted first. A cached file that somebody has deleted or changed is downloaded again.
+The download itself is done by `mesosctl.runtime.fetcher`, in a separate process that runs as the task's user. That
+process gets a `Plan`, with an `Item` for each URI, and is started by the agent's "fork server".
+
+The cache holds whole files, separately for each user, and is emptied when the agent starts. When it is full, the least
+recently used file is deleted first. A cached file that somebody has deleted or changed is downloaded again.
 """
 
 from __future__ import annotations
@@ -79,7 +81,7 @@ class _Entry:
 class Fetcher:
     """Runs the fetcher process for each sandbox, and manages the cache.
 
-    It is also an `Owner` (see `garbage.py`), so the agent's garbage collector can delete cached files from a disk that
+    With `list_places` and `list_garbage`, it lets the agent's garbage collector delete cached files from a disk that
     fills up.
     """
 
@@ -94,6 +96,7 @@ class Fetcher:
 
     def start(self) -> None:
         """Delete the cache of the previous agent."""
+        # `agent_key` is a hash of the work directory, which keeps the caches of several agents on one host apart.
         for cache in (self._directory, Path(_EARLIER_CACHE, agent_key(self._flags.work_dir))):
             with suppress(OSError):
                 delete_tree(cache)
@@ -129,7 +132,8 @@ class Fetcher:
         self._succeeded += 1
 
     async def _plan_item(self, uri: CommandInfo.URI, to: Destination, entries_in_use: list[_Entry]) -> Item:
-        """Return the fetcher process's instructions for one URI, after downloading it to the cache if it asks for that.
+        """Return the fetcher process's instructions for one URI. If the URI has `cache` set, first get it into the
+        cache.
 
         A cache entry that is used is added to `entries_in_use`, and the caller must release it.
         """
@@ -192,7 +196,8 @@ class Fetcher:
         """Return an entry with an unused path in the user's cache folder, which is created if it is missing."""
         folder = self._directory / (user or "agent")
         if self._directory.parent != Path(self._flags.work_dir):
-            # A cleaner of /tmp may have deleted the directory, and another user may have created it again.
+            # The cache is outside the work directory, perhaps in /tmp. A cleaner may have deleted it there, and another
+            # user may have created it again.
             _make_own_directory(self._directory)
         if not folder.exists():
             folder.mkdir(parents=True, mode=0o700)
@@ -233,7 +238,10 @@ class Fetcher:
         ]
 
     async def _run_fetcher(self, to: Destination, directory: str, items: Iterable[Item], name: str) -> None:
-        """Run a fetcher process that downloads the items into `directory`. Raises LaunchError if it fails."""
+        """Run a fetcher process that downloads the items into `directory`. Raises LaunchError if it fails.
+
+        `name` distinguishes the process from the others that the fork server runs.
+        """
         flags = self._flags
         plan = Plan(directory, tuple(items), to.user, flags.fetcher_stall_timeout, flags.frameworks_home)
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESOS_")}
@@ -249,7 +257,7 @@ def _choose_cache_directory(flags: AgentFlags) -> Path:
     """Return the directory for the cache.
 
     It is below `fetcher_cache_dir`, which several agents may share. If that flag is not set, or another user controls
-    that directory, it is in the agent's work directory.
+    that directory, the cache is in the agent's work directory.
     """
     if flags.fetcher_cache_dir:
         try:

@@ -45,6 +45,7 @@ def find_app_of_path(agent: Agent, path: str) -> str | None:
 
 
 def _find_owner(agent: Agent, path: str) -> tuple[FrameworkRecord, ExecutorRecord] | None:
+    """Return the framework and the executor whose sandbox is attached at `path`, or None."""
     for framework in (*agent.registry.frameworks.values(), *agent.registry.completed_frameworks.values()):
         for executor in (*framework.executors.values(), *framework.completed):
             if path in _list_sandbox_paths(framework, executor):
