@@ -178,7 +178,7 @@ class Agent:
             checkpointed=self.checkpointed,
             capabilities=CAPABILITIES,
             ip=self._settings.ip,
-            order=(self.starts, self._registrations),
+            order=(self.starts, self._registrations),  # tells the master which of two registrations is newer
             frameworks=tuple(
                 framework.info for framework in self.registry.frameworks.values() if not framework.terminating
             ),
@@ -219,7 +219,8 @@ class Agent:
                 self.registry.acknowledge(message.framework_id, message.task_id, message.uuid)
             case agent_protocol.ShutdownExecutor():
                 if recipient := self.registry.find(message.framework_id, message.executor_id):
-                    self._shutdown(recipient[1])
+                    _, executor = recipient
+                    self._shutdown(executor)
             case agent_protocol.ShutdownFramework():
                 self._shutdown_framework(message.framework_id)
             case agent_protocol.SchedulerMessage():
@@ -240,16 +241,22 @@ class Agent:
         Volumes are created or moved to the trash accordingly. A new volume is checkpointed only if it could be created.
         """
         before = self._stored
-        self._effects.release_volumes(before, resources)
+        self._effects.release_volumes(before, resources)  # only notes on disk which volumes were destroyed
         unusable = self._effects.prepare_volumes(before, resources)
 
-        failed = {volume_key(item.volume) for item in unusable} - set(map(volume_key, filter(is_volume, before)))
-        stored = without_volumes(resources, failed)
+        unusable_keys = {volume_key(item.volume) for item in unusable}
+        existing_keys = {volume_key(resource) for resource in before if is_volume(resource)}
+        stored = without_volumes(resources, unusable_keys - existing_keys)
         self._checkpoint.write_resources(stored)
-        self.checkpointed, self._stored, self.set_aside = resources, stored, unusable
-        self._effects.keep_volumes(before, stored)
 
-        if not Resources.from_messages(self.info.resources).contains(strip_claims(Resources.from_messages(resources))):
+        self.checkpointed = resources
+        self._stored = stored
+        self.set_aside = unusable
+        self._effects.keep_volumes(before, stored)  # moves the destroyed volumes to the trash
+
+        # `strip_claims` gives the plain resources from which the reservations and volumes were made.
+        claimed = Resources.from_messages(self.info.resources)
+        if not claimed.contains(strip_claims(Resources.from_messages(resources))):
             # The master made a reservation just before this agent was restarted with fewer resources.
             self._claim_held()
 
@@ -311,6 +318,7 @@ class Agent:
         )
         executor = framework.executors.get(executor_info.executor_id.value)
 
+        # Whether the master believes that the executor is already running.
         expected = info is not None and not run.launches_executor
         forbidden = reject_if_unauthorized(framework.info, tasks, self._settings.acls, group=run.group)
         rejection = forbidden or reject_if_executor_unavailable(
@@ -318,12 +326,14 @@ class Agent:
         )
         if self.host_shutdown.has_begun:
             rejection = framework.dropped_state, NOT_STARTED
+        rejection = rejection or self._check_volumes(executor_info, tasks)
 
-        if rejection := rejection or self._check_volumes(executor_info, tasks):
+        if rejection:
             for task in tasks:
                 self.registry.report_rejected(framework, task, executor_info, *rejection)
-            # The master has counted the resources of an executor that will never start. Let it release them.
-            if info and run.launches_executor and (not executor or executor.state is ExecutorState.TERMINATED):
+            # If the master has counted the resources of an executor that will never start, let it release them.
+            master_counts_executor = info is not None and run.launches_executor
+            if master_counts_executor and (executor is None or executor.state is ExecutorState.TERMINATED):
                 self._effects.send_to_master(
                     agent_protocol.ExecutorExited(framework.info_id, executor_info.executor_id, UNKNOWN_STATUS)
                 )
@@ -388,10 +398,10 @@ class Agent:
 
     def _deliver_message(self, message: agent_protocol.SchedulerMessage) -> None:
         """Pass a scheduler's message on to its executor. The message is dropped if the executor is not running."""
-        recipient = self.registry.find(message.framework_id, message.executor_id)
-        if recipient and recipient[1].state is ExecutorState.RUNNING:
+        _, executor = self.registry.find(message.framework_id, message.executor_id) or (None, None)
+        if executor and executor.state is ExecutorState.RUNNING:
             self.registry.counters["valid_framework_messages"] += 1
-            self._effects.send_to_executor(recipient[1].container_id, events.make_message_event(message.data))
+            self._effects.send_to_executor(executor.container_id, events.make_message_event(message.data))
         else:
             self.registry.counters["invalid_framework_messages"] += 1
 
@@ -481,9 +491,12 @@ class Agent:
         # Catch up on what was lost while the executor was disconnected.
         for update in subscribe.unacknowledged_updates:
             self.handle_status_update(framework, executor, update.status)
-        known = {task.task_id.value for task in subscribe.unacknowledged_tasks}
+        received_task_ids = {task.task_id.value for task in subscribe.unacknowledged_tasks}
         message = "Task launched while the executor was disconnected"
-        if self.registry.drop_undelivered_tasks(framework, executor, known, message) and executor.is_command:
+        if (
+            self.registry.drop_undelivered_tasks(framework, executor, received_task_ids, message)
+            and executor.is_command
+        ):
             # A command executor has only one task, so it has nothing left to do.
             self._shutdown(executor)
 
@@ -563,15 +576,17 @@ class Agent:
 
     def container_launched(self, container_id: str, pid: int) -> None:
         if owners := self.registry.find_container(container_id):
-            owners[1].pid = pid
-            self._checkpoint.write_forked_pid(*owners, pid)
+            framework, executor = owners
+            executor.pid = pid
+            self._checkpoint.write_forked_pid(framework, executor, pid)
 
     def container_failed(self, container_id: str, message: str, labels: Labels | None = None) -> None:
         """Fail the tasks of a container that could not be launched. `labels` are added to their statuses."""
         if owners := self.registry.find_container(container_id):
             self.registry.counters["container_launch_errors"] += 1
-            owners[1].ending = Ending(Reason.REASON_CONTAINER_LAUNCH_FAILED, message, labels=labels)
-            self._handle_executor_exit(*owners, status=1 << 8)
+            framework, executor = owners
+            executor.ending = Ending(Reason.REASON_CONTAINER_LAUNCH_FAILED, message, labels=labels)
+            self._handle_executor_exit(framework, executor, status=1 << 8)  # exit code 1, as waitpid(2) encodes it
 
     def container_exited(self, container_id: str, status: int) -> None:
         """Handle a container whose last process has exited. `status` is that of waitpid(2)."""

@@ -37,8 +37,10 @@ def reaches_host_as_root(executor: ExecutorRecord) -> bool:
 
     if not mounts and not _shares_with_host(executor, docker):
         return False
-    users = [value.partition(":")[0] for key, value in parameters if key == "user"]
-    return is_root_inside(_has_unprivileged_user(executor, container, users), parameters)
+
+    users = [value.partition(":")[0] for key, value in parameters if key == "user"]  # the value is USER[:GROUP]
+    starts_unprivileged = _has_unprivileged_user(executor, container, users)
+    return is_root_inside(starts_unprivileged, parameters)
 
 
 def _shares_with_host(executor: ExecutorRecord, docker: ContainerInfo.DockerInfo) -> bool:

@@ -61,8 +61,10 @@ class DockerGarbage:
         self._images = images
         self._work_dir = work_dir
         self._monotonic = monotonic
-        self._root = self.image_store = _DEFAULT_ROOT
-        """`_root` holds volumes and logs. `image_store` holds images, and the writable layers of containers."""
+        self._root = _DEFAULT_ROOT
+        """The engine's directory for volumes and logs."""
+        self.image_store = _DEFAULT_ROOT
+        """The engine's directory for images, and for the writable layers of containers."""
         self._known_until = -math.inf
 
     async def list_places(self) -> tuple[Path, ...]:
@@ -90,13 +92,14 @@ class DockerGarbage:
                 )
         except OSError as error:
             log.warning("Cannot look for garbage: %s", error)
-            return [Garbage(kind, "unknown", (self._root, self.image_store), None)]
+            return [Garbage(kind, "unknown", (self._root, self.image_store), remove=None)]
 
     async def _list_unused_images(self) -> list[Garbage]:
+        # An image is undecided while a framework has not answered whether it needs the image.
         unneeded, undecided = await self._images.find_dispensable()
         return [
             *(Garbage(Kind.IMAGE, id, (self.image_store,), partial(self._remove_image, id)) for id in unneeded),
-            *(Garbage(Kind.IMAGE, id, (self.image_store,), None) for id in undecided),
+            *(Garbage(Kind.IMAGE, id, (self.image_store,), remove=None) for id in undecided),
         ]
 
     async def _remove_image(self, id: str) -> None:
@@ -121,10 +124,8 @@ class DockerGarbage:
             container_kind = Kind.CONTAINER_WITH_DATA if any(map(_holds_data, volumes)) else Kind.CONTAINER
             if container_kind is kind:
                 image_bytes = await self._images.get_removable_bytes(container.image_id) if volumes else 0
-                remove, measure = (
-                    partial(self._remove_container, name),
-                    partial(_estimate_freed_space, volumes, image_bytes),
-                )
+                remove = partial(self._remove_container, name)
+                measure = partial(_estimate_freed_space, volumes, image_bytes)
                 finished.append(Garbage(kind, name, (self._root, self.image_store), remove, measure))
         return finished
 

@@ -50,7 +50,7 @@ def make_routes(
     address: ServerAddress,
     clock: Clock,
     usage: Usage,
-    counted: Callable[[], dict[str, float]] = dict,
+    extra_metrics: Callable[[], dict[str, float]] = dict,
     docker_sessions: DockerSessions | None = None,
 ) -> list[web.RouteDef]:
     """Return all routes of the agent, and create the objects that their handlers share.
@@ -61,26 +61,34 @@ def make_routes(
     """
     started, running_since = clock.now(), clock.monotonic()
     shown_flags = flags.format_values()
+    # Concurrent requests share one reading of the usage. They also share one response if they pass the same key to
+    # `answer`. `permit.viewer` is equal for callers who may see the same things.
+    shared_usage, shared_responses = SharedUsage(usage, clock), SharedResponses()
 
     async def collect_metrics() -> dict[str, float]:
-        return views.collect_agent_metrics(agent, clock.monotonic() - running_since) | counted() | system_metrics()
+        return (
+            views.collect_agent_metrics(agent, clock.monotonic() - running_since) | extra_metrics() | system_metrics()
+        )
 
     def serve_state(request: web.Request) -> object:
         permit = permit_of(request)
-        flags = shown_flags if permit.allows("view_flags") else None
-        return answers.answer(
-            ("state", permit.viewer),
-            lambda: redact_for_caller(
-                permit, views.state_view(make_authorized_view(agent, permit), address, flags, started, Later)
-            ),
-        )
+        visible_flags = shown_flags if permit.allows("view_flags") else None
+
+        def build_state() -> object:
+            # With `Later`, the items of long lists are formatted only while the response is being encoded.
+            state = views.state_view(make_authorized_view(agent, permit), address, visible_flags, started, Later)
+            return redact_for_caller(permit, state)
+
+        return shared_responses.answer(("state", permit.viewer), build_state)
 
     def serve_statistics(request: web.Request) -> object:
-        return answers.answer("statistics", lambda: views.statistics_view(agent, shared_usage))
+        return shared_responses.answer("statistics", lambda: views.statistics_view(agent, shared_usage))
 
     def serve_containers(request: web.Request) -> object:
         permit = permit_of(request)
-        return answers.answer(("containers", permit.viewer), lambda: views.containers_view(agent, shared_usage, permit))
+        return shared_responses.answer(
+            ("containers", permit.viewer), lambda: views.containers_view(agent, shared_usage, permit)
+        )
 
     def serve_usage(request: web.Request) -> object:
         with_containers = request.query.get("containers") != "false"
@@ -94,7 +102,6 @@ def make_routes(
         partial(find_required_permission, agent),
         partial(find_app_of_path, agent),
     )
-    shared_usage, answers = SharedUsage(usage, clock), SharedResponses()
     context = AgentContext(
         agent=agent,
         flags=shown_flags,

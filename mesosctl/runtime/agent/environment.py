@@ -94,15 +94,16 @@ def make_executor_environment(
     `make_host_variables`), those in the executor's CommandInfo, and those that the agent sets, such as `MESOS_*`.
     `inherited` is the agent's environment, from which only the TLS settings are taken here. Times are in seconds.
     """
-    # If executors authenticate, the agent's libprocess name in MESOS_SLAVE_PID is a secret that lets a libmesos driver
-    # register as this executor. The command executor uses the HTTP API instead, and its task must not learn that name.
-    process = get_agent_process_name(None if executor.is_command else agent.tokens, executor.container_id)
+    # MESOS_SLAVE_PID is `NAME@ip:port`. If executors authenticate, NAME contains a secret with which libmesos' driver
+    # registers as this executor. The command executor uses the HTTP API instead. It gets a name without the secret,
+    # because its task would see that name.
+    agent_process_name = get_agent_process_name(None if executor.is_command else agent.tokens, executor.container_id)
     grace = executor.info.shutdown_grace_period
     grace_seconds = grace.nanoseconds / 1e9 if grace else shutdown_grace_period
     from_agent = {
         "MESOS_AGENT_ENDPOINT": format_host_and_port(agent.ip, agent.port),
         "MESOS_SLAVE_ID": agent.agent_id,
-        "MESOS_SLAVE_PID": f"{process}@{format_host_and_port(agent.ip, agent.port)}",
+        "MESOS_SLAVE_PID": f"{agent_process_name}@{format_host_and_port(agent.ip, agent.port)}",
         "MESOS_FRAMEWORK_ID": framework.id.value if framework.id else "",
         "MESOS_EXECUTOR_ID": executor.id,
         "MESOS_DIRECTORY": executor.directory,
@@ -127,11 +128,11 @@ def make_executor_environment(
 
     # A custom executor on the host gets no TLS variables. It may run as a user who cannot read the agent's key, and
     # libmesos' driver would then refuse to start. It needs no TLS either, because the agent recognizes its connections
-    # (see `own_executors`).
-    if (executor.is_built_in or runs_in_docker(executor.info.container)) and (
-        variables := executor_variables(inherited)
-    ):
-        from_agent |= {**variables, HOSTNAME: agent.hostname, TLS_NOW: agent.tls_file}
+    # (see `own_executors.py`).
+    may_use_tls = executor.is_built_in or runs_in_docker(executor.info.container)
+    if may_use_tls and (tls_variables := executor_variables(inherited)):
+        # `TLS_NOW` names the file from which the executor can read the current TLS variables later.
+        from_agent |= {**tls_variables, HOSTNAME: agent.hostname, TLS_NOW: agent.tls_file}
 
     environment = {**user_variables(executor.user, executor.directory), **(shared or {})}
     if not executor.is_command:  # the command executor passes the command's variables to its task only

@@ -81,11 +81,14 @@ class ExecutorApi:
 
         The response to SUBSCRIBE is the executor's event stream. Any other call is answered with 202.
         """
-        content = request_media(request.headers.get("Content-Type"))
-        call = await read_message(request, Call, content)
+        request_type = request_media(request.headers.get("Content-Type"))
+        call = await read_message(request, Call, request_type)
         if problem := find_call_error(call):
             raise Refusal(400, f"Failed to validate executor::Call: {problem}")
-        accepted = response_media(request.headers.get("Accept")) if call.type is Call.Type.SUBSCRIBE else content
+        # Only SUBSCRIBE has a response body, so the header Accept does not matter for other calls.
+        response_type = (
+            response_media(request.headers.get("Accept")) if call.type is Call.Type.SUBSCRIBE else request_type
+        )
 
         framework, executor = self.find_executor(call)
         caller = principal_of(request)
@@ -93,7 +96,7 @@ class ExecutorApi:
             raise Refusal(403, f"The token of {caller.name} does not belong to this executor's container")
 
         if call.subscribe is not None and call.type is Call.Type.SUBSCRIBE:
-            return await self._subscribe(request, framework, executor, call.subscribe, accepted)
+            return await self._subscribe(request, framework, executor, call.subscribe, response_type)
         self.perform_call(framework, executor, call)
         return empty_response(202)
 

@@ -121,6 +121,7 @@ class Fetcher:
         entries_in_use: list[_Entry] = []
         try:
             items = [await self._plan_item(uri, to, entries_in_use) for uri in uris]
+            # `HERE` is the working directory of the fetcher process, which is the sandbox.
             await self._run_fetcher(to, HERE, items, to.container_id)
         except BaseException:
             self._failed += 1
@@ -186,8 +187,8 @@ class Fetcher:
                 "Cannot keep '%s' in the fetcher's cache: %s", without_url_credentials(without_login(uri)), error
             )
         finally:
-            # The download has failed or was cancelled. Wake those who wait for it, and let the next task try again.
             if not entry.ready.done():
+                # The download has failed or was cancelled. Wake those who wait for it, and let the next task try again.
                 entry.ready.set_result(False)
                 del self._entries[key]
         return entry if entry.ready.result() else None
@@ -274,9 +275,11 @@ def _make_own_directory(path: Path) -> None:
     for step in (*reversed(path.absolute().parents), path):
         with suppress(FileExistsError):
             step.mkdir(0o755)
-        for status in (step.lstat(), step.stat()):
-            is_open = status.st_mode & stat.S_IWOTH and not status.st_mode & stat.S_ISVTX
-            if status.st_uid not in (0, os.geteuid()) or (is_open and stat.S_ISDIR(status.st_mode)):
+        for status in (step.lstat(), step.stat()):  # a symbolic link itself, and its target
+            # In a sticky directory such as /tmp, other users can create files, but cannot replace ours.
+            others_can_replace = status.st_mode & stat.S_IWOTH and not status.st_mode & stat.S_ISVTX
+            has_foreign_owner = status.st_uid not in (0, os.geteuid())
+            if has_foreign_owner or (others_can_replace and stat.S_ISDIR(status.st_mode)):
                 raise PermissionError(f"another user can change {step}")
 
 

@@ -40,8 +40,8 @@ def find_required_permission(agent: Agent, path: str) -> RequiredPermission:
 
 def find_app_of_path(agent: Agent, path: str) -> str | None:
     """Return the id of the Marathon app or pod whose sandbox is attached at `path`, or None."""
-    owner = _find_owner(agent, path)
-    return app_of(owner[1]) if owner else None
+    _, executor = _find_owner(agent, path) or (None, None)
+    return app_of(executor) if executor else None
 
 
 def _find_owner(agent: Agent, path: str) -> tuple[FrameworkRecord, ExecutorRecord] | None:
