@@ -3,6 +3,9 @@
 A client posts a `Call` message, and gets either a `Response` message or only an HTTP status. This module validates,
 audits and authorizes a call, and encodes its response. `common_functions` implements the calls that both servers have:
 health, flags, version, metrics, logging and files.
+
+A call's arguments are in the field that is named after its type: `read_file` for READ_FILE. A "permit" holds the
+caller's permissions, and a `Refusal` becomes an HTTP error response.
 """
 
 from __future__ import annotations
@@ -102,13 +105,14 @@ async def respond_to_call(
     kind: WireEnum,
     shared: SharedResponses,
 ) -> web.Response:
-    """Call `answer`, and return its result as an HTTP response, without what the caller may not see.
+    """Carry out a call by calling `answer`, and return the result as an HTTP response.
 
-    `answer` may return an awaitable. For the calls with large responses, concurrent clients that ask for the same thing
-    share one result through `shared`.
+    Secrets that the caller may not see are removed. `answer` may return an awaitable. For the calls with large
+    responses, concurrent clients that ask for the same thing share one result through `shared`.
     """
     permit = permit_of(request)
     if kind in _LARGE_CALLS:
+        # `viewer` is equal for callers who may see the same things.
         key = kind, media, permit.viewer
         parts = await shared.parts(
             key, lambda: redact_for_caller(permit, answer()), partial(message_parts, media=media)

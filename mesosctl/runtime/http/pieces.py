@@ -1,11 +1,13 @@
 """Builds large JSON responses a piece at a time, so that the server can handle other requests in between.
 
-A "view" is a function that turns an object of the server, such as a task, into the data for a response. A handler puts
-a `Later` in place of each long list. It fixes the list's items at once, but applies the view to an item only when that
-entry is encoded. So every item appears exactly once, in the state that it has at that moment.
+A "view" is a function that turns an object of the server, such as a task, into the data for a response. In place of
+each long list, a handler puts a `Later`, which is a lazy list. A `Later` copies the list of items at once, but applies
+the view to an item only when that item is encoded. So every item appears exactly once, in the state that it has at the
+moment of encoding.
 
-A "piece" is as much of this work as fits into `PIECE_SECONDS`. All large responses take turns at doing one piece.
-`SharedResponses` lets clients that ask for the same response share the work.
+A "piece" is as much of this work as fits into `PIECE_SECONDS`, a few milliseconds. All large responses take turns at
+doing one piece. `Parts` is a response's body as a sequence of byte strings. `SharedResponses` lets clients that ask for
+the same response share the work.
 """
 
 from __future__ import annotations
@@ -34,8 +36,9 @@ _MAX_EAGER_ITEMS = 25
 _GAP = b"\0"
 """The placeholder in JSON text for a list that is not encoded yet. JSON itself never contains this byte."""
 _turns: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
-"""The lock of each event loop that must be held to work on a piece. All large responses share it, so another request
-waits for at most one piece, however many responses are being built.
+"""For each event loop, the lock that must be held to work on a piece.
+
+All large responses share it, so another request waits for at most one piece, however many responses are being built.
 """
 
 
@@ -69,7 +72,7 @@ async def map_in_turns(act: Callable[[T], R], items: Iterable[T]) -> list[R]:
 
 
 async def _consume_in_pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
-    """Consume a lazy iterable, and yield its items in lists, each with as many as PIECE_SECONDS was enough for."""
+    """Consume a lazy iterable, and yield its items in lists. Each list has the items computed in one piece."""
     remaining = iter(steps)
     ended = False
 
@@ -158,15 +161,17 @@ def _fill_gaps(text: bytes, lists: Sequence[Later[Any]]) -> Iterator[bytes]:
 class SharedResponses:
     """Lets clients that ask for the same large response share the work of building it.
 
-    Clients that ask while a response is being built do not get that one, because it may be older than their request.
-    They all wait for the next one, which is built afterwards.
+    Clients that ask while a response is being built do not get that response, because its data may be older than their
+    request. They all wait for the next response, which is built afterwards.
     """
 
     def __init__(self) -> None:
         self._running: dict[Hashable, asyncio.Task[Parts]] = {}
         """The task that is building a response, by key."""
         self._next: dict[Hashable, asyncio.Task[Parts]] = {}
-        """The task that has not read the server's state yet, by key. New clients join this one."""
+        """The task that will build the next response and has not read the server's state yet, by key. New clients wait
+        for this task.
+        """
 
     async def answer(self, key: Hashable, view: Callable[[], object]) -> Encoded:
         """Return the JSON of the result of `view`, which may be awaitable. Equal requests have the same `key`."""
@@ -177,7 +182,7 @@ class SharedResponses:
         task = self._next.get(key)
         if task is None:
             task = self._next[key] = asyncio.create_task(self._build_response(key, view, write))
-        # Other clients may be waiting for the same task, so one that disconnects must not cancel it.
+        # Other clients may be waiting for the same task, so a client that disconnects must not cancel it.
         return await asyncio.shield(task)
 
     async def _build_response(

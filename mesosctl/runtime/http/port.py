@@ -1,8 +1,10 @@
-"""A listening TCP port for the runtime's HTTP servers that can serve plain HTTP, TLS, or both at once.
+"""A listening TCP port for this project's HTTP servers that can serve plain HTTP, TLS, or both at once.
 
 On a TLS port, the first byte of each connection shows whether the client starts a handshake. That byte is only peeked
-at, so the protocol that serves the connection still reads it. The port accepts connections itself, instead of leaving
-that to asyncio, because they must be counted before a handshake spends memory on them.
+at, so the protocol that serves the connection still reads it.
+
+The port accepts connections itself, instead of leaving that to asyncio. The number of unauthenticated connections is
+limited (by `Connections`), and a connection must be counted before its handshake takes up memory.
 """
 
 from __future__ import annotations
@@ -25,8 +27,10 @@ from mesosctl.runtime.http.https_hint import send_https_hint
 log = logging.getLogger(__name__)
 
 BACKLOG = 4096
-"""The length of the accept queue. All agents of a cluster connect to a new leader within a second, and a connection
-that does not fit into the queue is retried only much later.
+"""The length of the accept queue.
+
+All agents of a cluster connect to a new leading master within a second, and a connection that does not fit into the
+queue is retried only much later.
 """
 MayBePlain = Callable[[socket.socket], bool]
 """A function that decides whether the client of a connection to a TLS port may use plain HTTP."""
@@ -65,8 +69,7 @@ class ListeningPort(web.BaseSite):
         self._may_be_plain = may_be_plain or (lambda connection: False)
         self._loop = asyncio.get_running_loop()
         self._tasks: set[asyncio.Task[None]] = set()
-        """One task for each listening socket, and one for each connection that has not been handed to the server yet.
-        """
+        """A task for each listening socket, and for each connection that the HTTP server has not taken over yet."""
 
     @property
     def name(self) -> str:

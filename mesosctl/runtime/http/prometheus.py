@@ -57,6 +57,7 @@ class Exposition:
 
     def __init__(self) -> None:
         self._families: dict[str, list[str]] = {}
+        """The output lines of each metric, by the metric's name."""
 
     def add(self, name: str, value: float, kind: str, about: str, labels: Mapping[str, str] = _NO_LABELS) -> None:
         """Add a sample.

@@ -1,8 +1,8 @@
 """Removes secrets from the responses of a master or an agent, for users who are not administrators.
 
-It walks the whole response and goes by the types of the Mesos messages in it. A secret is therefore hidden wherever its
-message appears, and the handlers need not take care of that. The module `hidden_values` decides which values count as
-secret.
+It walks the whole response, and recognizes secrets by the types of the Mesos messages that hold them. A secret is
+therefore hidden wherever its message appears, and the handlers need not take care of that. The module `hidden_values`
+decides which values count as secret.
 """
 
 from __future__ import annotations
@@ -77,5 +77,6 @@ def redact_secrets(value: Any) -> Any:
     if isinstance(value, Mapping):
         return {key: redact_secrets(item) for key, item in value.items()}
     if isinstance(value, Later):
+        # A `Later` is a lazy list. Its entries are redacted when they are computed.
         return value.then(redact_secrets)
     raise TypeError(f"Cannot look for secrets in {type(value)}")

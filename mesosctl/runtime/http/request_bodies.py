@@ -15,8 +15,9 @@ from mesosctl.runtime.protocol.wire import WireMessage
 M = TypeVar("M", bound=WireMessage)
 T = TypeVar("T")
 _LONG_BYTES = 2**17
-"""The size from which a body is parsed in a thread. Some bodies, such as those with numbers written as strings, need a
-slow parser that takes half a second per megabyte.
+"""The size from which a body is parsed in a thread.
+
+Some bodies, such as those with numbers written as strings, need a slow parser that takes half a second per megabyte.
 """
 
 
@@ -27,6 +28,6 @@ async def read_message(request: web.Request, message: type[M], media: MediaType)
 
 
 async def read_body(request: web.Request, read: Callable[[bytes], T], long_bytes: int = _LONG_BYTES) -> T:
-    """Return `read(body)` for the request's body, computed in a thread if that has `long_bytes` or more."""
+    """Return `read(body)` for the request's body. If the body has `long_bytes` or more, `read` runs in a thread."""
     body = await request.read()
     return read(body) if len(body) < long_bytes else await asyncio.to_thread(read, body)

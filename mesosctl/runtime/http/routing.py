@@ -20,8 +20,8 @@ class TolerantPaths(web.PlainResource):
     def __init__(self, router: web.UrlDispatcher, *, longer: bool = False) -> None:
         """Create the fallback for `router`.
 
-        With `longer`, a request's path may continue beyond a route's path, as in Mesos. The longest matching route is
-        used.
+        With `allow_extra_segments`, a request's path may continue beyond a route's path, as in Mesos. The longest
+        matching route is used.
         """
         # The router tries the resources under "/" last, whatever the request's path is.
         super().__init__("/")
@@ -118,7 +118,12 @@ def routing_table_route() -> web.RouteDef:
 
 
 def _make_example_path(resource: web.AbstractResource) -> str:
-    """Return a path that a route matches. Each parameter is replaced by its first alternative, or else by `x`."""
+    """Return a path that a route matches.
+
+    A parameter with fixed alternatives, such as `{kind:apps|pods}`, is replaced by the first of them. Any other
+    parameter is replaced by `x`.
+    """
     pattern = resource.get_info().get("pattern")
+    # In the route's regular expression, find the groups that begin with a literal: (?P<kind>apps|pods).
     literals = dict(re.findall(r"\(\?P<(\w+)>([\w/]+)[|)]", pattern.pattern)) if pattern else {}
     return re.sub(r"\{(\w+)\}", lambda parameter: literals.get(parameter[1], "x"), resource.canonical)

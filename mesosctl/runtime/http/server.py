@@ -22,8 +22,10 @@ from mesosctl.runtime.protocol.errors import DecodeError, Refusal
 from mesosctl.runtime.tls import Tls
 
 MAX_BODY_BYTES = 32 * 2**20
-"""The largest request body. The largest known request, which reconciles 100,000 tasks, has 15 MB. Streams of records
-have their own limits.
+"""The largest request body.
+
+The largest known request, which reconciles 100,000 tasks, has 15 MB. Streams in the RecordIO format have their own
+limits.
 """
 
 
@@ -55,10 +57,11 @@ async def serve(
 ) -> web.AppRunner:
     """Start serving `app` at an address, and return the runner whose `cleanup()` stops it.
 
-    With `tls` the port speaks HTTPS, except to clients for which `may_be_plain` returns True. `receive` gets the
-    messages that the drivers of libmesos send. Raises OSError if the port is not available.
+    With `tls` the port speaks HTTPS, except to clients for which `may_be_plain` returns True. `receive` is called with
+    the messages that libmesos' scheduler and executor drivers send to the same port. `connections` limits the
+    unauthenticated connections. Raises OSError if the port is not available.
 
-    A handler is cancelled when its client disconnects, so that streaming handlers notice that.
+    A handler is cancelled when its client disconnects, so that streaming handlers notice the disconnection.
     """
     connections = connections or Connections()
     connections.install(app)
@@ -92,6 +95,7 @@ def create_site(
 
 @web.middleware
 async def _keep_last_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Of each repeated header, keep only the last, as Mesos does."""
     return await handler(with_last_headers(request))
 
 
@@ -123,7 +127,7 @@ async def without_jsonp(request: web.Request, handler: Handler) -> web.StreamRes
 def limit_length(max_bytes: int, *, but: str | None = None) -> Middleware:
     """Return a middleware that answers 413 if a request announces a body of more than `max_bytes`.
 
-    The body is not read. Requests with the content type `but` are exempt.
+    The body is not read. Requests of the type `exempt_content_type` may have any length.
     """
 
     @web.middleware

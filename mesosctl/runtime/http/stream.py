@@ -31,8 +31,9 @@ class RecordStream:
 
     `send` adds a record at any time. `run` writes the records until the stream is closed or the client disconnects.
 
-    A client that reads too slowly is disconnected once more than `max_waiting_bytes` are queued behind the next record.
-    That next record is not counted and may have any size, because an operator first gets the whole state.
+    A client that reads too slowly is disconnected once more than `max_waiting_bytes` are queued for it. A record that
+    is sent while the client has nothing else to read is not counted. It may have any size, because an operator who
+    subscribes first gets the cluster's whole state in one record.
     """
 
     def __init__(self, max_waiting_bytes: int = MAX_WAITING_BYTES) -> None:
@@ -41,8 +42,9 @@ class RecordStream:
         self._is_idle = True
         """Whether the client has read everything that was sent."""
         self._records: asyncio.Queue[tuple[bytes, int] | None] = asyncio.Queue()
-        """The queued records, each with the size that it adds to `_waiting_bytes`. That is 0 for a record that the
-        client could read at once. None marks the end of the stream.
+        """The queued records, each with the size that it adds to `_waiting_bytes`. None marks the end of the stream.
+
+        The size is 0 for a record that was sent while the client was idle.
         """
         self._closed = False
         self._transport: asyncio.Transport | None = None
@@ -89,9 +91,9 @@ class RecordStream:
     ) -> web.StreamResponse:
         """Respond to `request` with status 200, and write the records until the stream is closed.
 
-        `headers` must include the Content-Type. `first`, if given, creates a large record that is sent before all
-        others, in many chunks. Afterwards `closed` is true, also if this is cancelled because the client has
-        disconnected.
+        `headers` must include the Content-Type. `first`, if given, creates a large record as a sequence of byte
+        strings. That record is sent before all others, in many chunks. When this method ends, `closed` is true, even if
+        the method was cancelled because the client has disconnected.
         """
         response = web.StreamResponse(headers=headers)
         response.enable_chunked_encoding()
@@ -105,6 +107,7 @@ class RecordStream:
 
                 if first:
                     record_parts = await first()
+                    # A RecordIO record is its length, a newline, and its bytes.
                     await write_all((b"%d\n" % length(record_parts), *record_parts), response.write)
 
                 while (record := await self._take_next_record()) is not None:
@@ -112,7 +115,7 @@ class RecordStream:
                 await response.write_eof()
         finally:
             self._closed = True
-            # A pending heartbeat still refers to this stream, and would keep the connection's buffers alive.
+            # The owner's heartbeat timer may still refer to this stream, and would keep the connection's buffers alive.
             self._transport = None
             if self._abort_timer:
                 self._abort_timer.cancel()

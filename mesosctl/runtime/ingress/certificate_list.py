@@ -1,8 +1,8 @@
-"""Chooses the TLS certificate for each host name of the ingress, and writes HAProxy's `crt-list` file.
+"""Chooses the TLS certificate for each host name of the ingress (an HAProxy), and writes HAProxy's `crt-list` file.
 
 Certificates come from the user's files and from ACME. The list is written so that only the chosen certificate can serve
-a name. HAProxy must not be left a choice: among the entries that match a name, it prefers ECDSA to RSA regardless of
-their order, and even to an entry with the exact name.
+a name. If several entries matched a name, HAProxy might pick the wrong one: it prefers ECDSA to RSA regardless of their
+order, and even prefers an ECDSA wildcard to an RSA entry with the exact name.
 """
 
 from __future__ import annotations
@@ -87,8 +87,8 @@ def choose(
     """Assign a certificate to each host name.
 
     A name gets the first of `files` that covers it, where certificates that are valid at `now` come before expired or
-    future ones. The ACME certificates in `issued` override these. That is no conflict, because none is ordered for a
-    name that the user's own certificate covers.
+    future ones. `issued` has the ACME certificates by host name, and they take precedence. They do not displace the
+    user's files, because no ACME certificate is ordered for a name that one of the files covers.
     """
     ranked = sorted(files, key=lambda certificate: not certificate.begins <= now <= certificate.ends)
     choice = CertificateChoice(ranked[0] if ranked else _make_self_signed(), {})
@@ -107,8 +107,8 @@ def make_trial_choice(certificates: Sequence[ServerCertificate]) -> CertificateC
 def write(run_dir: str, choice: CertificateChoice) -> None:
     """Write the certificates and the `crt-list` file into `run_dir`.
 
-    HAProxy gets copies of the certificates, so that it loads exactly what it has checked, even if `mesosctl bootstrap`
-    replaces a file in between.
+    The list refers to copies of the certificates. So HAProxy's reload reads exactly what its configuration check has
+    read, even if `mesosctl bootstrap` replaces one of the user's files in between.
     """
     folder = Path(run_dir, "chains")
     shutil.rmtree(folder, ignore_errors=True)
@@ -137,12 +137,13 @@ def _list_entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate
     A wildcard's line excludes the names that have a line of their own. Each name is also listed with a final dot, which
     some clients send.
     """
+    # The first line is HAProxy's default certificate. "!*" keeps it from also matching the names that it contains.
     yield choice.fallback, ["!*"]
 
     exceptions: dict[str, list[str]] = {}
     for name, certificate in choice.by_name.items():
-        # Names from ACME need no exclusion: their entries are exact and ECDSA, so they win anyway. There could also be
-        # more of them than fit on a line.
+        # Names with an ACME certificate need no exclusion: their entries are exact and ECDSA, so HAProxy prefers them
+        # anyway. There could also be more of them than fit on a line.
         if not name.startswith("*") and not certificate.source.startswith(_FROM_ACME):
             exceptions.setdefault(_to_wildcard(name), []).append(f"!{name}")
 

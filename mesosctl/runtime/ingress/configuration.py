@@ -62,7 +62,9 @@ class ProxyContext(NamedTuple):
     settings: IngressSettings
     ports: WebPorts
     probe_token: str
+    """The secret by which HAProxy recognizes a probe."""
     can_keep_idle: bool
+    """Whether this HAProxy knows the option `idle-close-on-response`."""
 
 
 def render(context: ProxyContext, backends: Sequence[ProxyBackend]) -> str:
@@ -116,7 +118,7 @@ backend _unknown_host
 def _render_host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
     """Yield the frontend on the HTTP and HTTPS ports, which chooses a backend by host name and path.
 
-    The first matching rule wins, so rules are ordered by the route's weight and then by the length of the path.
+    The first matching rule wins, so routes with a higher weight come first, and among equals the longer paths.
     """
     settings, ports = context.settings, context.ports
     yield "frontend _host_names"
@@ -130,6 +132,7 @@ def _render_host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBa
     yield from _render_common_http_rules(context, backends)
     yield "  http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)"
     yield "  http-request set-var(txn.path) path"
+    # `txn.folder` is the path with a slash appended, so that the prefix /api/ also matches the path /api.
     yield "  http-request set-var(txn.folder) path,concat(/)"
     yield from _render_probe_rules(context.probe_token)
 
@@ -207,8 +210,8 @@ def _render_common_http_rules(context: ProxyContext, backends: Sequence[ProxyBac
     if context.can_keep_idle:
         yield _KEEP_IDLE
 
-    # The client of a gRPC stream can be silent as long as the server. Before HAProxy 2.9, the timeout for that can only
-    # be set in a frontend, so use the longest one that any route needs.
+    # In a gRPC stream, the client may be silent for as long as the server may. Before HAProxy 2.9, the client's timeout
+    # can only be set in a frontend, so use the longest timeout that any gRPC (h2) route has.
     stream_timeouts = (backend.route.timeout or 0 for backend in backends if backend.route.protocol == "h2")
     yield f"  timeout client {max([settings.timeout, *stream_timeouts])}s"
 
@@ -228,6 +231,7 @@ def _render_client_rules(policy: IngressPolicy) -> Iterator[str]:
         # In HAProxy 2.4 a changed source stays with the connection, so reset it for each request.
         yield "  http-request set-src var(sess.peer)"
         yield from (f"  acl proxied var(sess.peer) -m ip {network}" for network in policy.trusted_proxies)
+        # Walk back through X-Forwarded-For from its end, and go on only while each sender is a trusted proxy.
         trusted_so_far = "proxied"
         for hop in range(1, _MAX_PROXY_HOPS + 1):
             sender = f"req.hdr_ip(x-forwarded-for,-{hop})"
@@ -266,8 +270,8 @@ def _render_internal_mark(settings: IngressSettings, rule: str) -> Iterator[str]
 def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
     """Yield the backend section of one route: its probe rules, access restrictions, options and servers.
 
-    There is a server line for each slot. A free slot is a disabled server, to which the runtime API can later give a
-    task's address.
+    A backend has a fixed number of server lines, its "slots". A free slot is a disabled server, to which HAProxy's
+    runtime API can later give a task's address without a reload.
     """
     route, name = backend.route, backend.name
     if route.auth:
@@ -276,6 +280,7 @@ def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterato
 
     yield f"backend {name}\n  mode {route.mode}\n  balance {route.balance}"
     if route.hosts:
+        # HAProxy itself answers a probe that only tests the routing, and reports which route it has chosen.
         answer = f"status 204 hdr {ROUTE_HEADER} {route_key(route.app, route.index)}"
         yield f"  http-request return {answer} if {{ var(txn.probe) -m str {ProbeDepth.ROUTE} }}"
         # A gRPC server resets any stream that is not gRPC, which would look like a dead task.
@@ -303,8 +308,8 @@ def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterato
 def _render_network_rules(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
     """Yield the rules that refuse clients from networks that may not reach a route.
 
-    Unless its service port is public, a route admits only internal clients, and requests by host name if the backend is
-    public. A route's own list of networks applies in addition.
+    A route whose service port is public admits everybody. Any other route admits internal clients. If its backend is
+    public, it also admits outside clients that come by host name. A route's own list of networks applies in addition.
     """
     route = backend.route
     refuse = "http-request deny" if route.mode == "http" else "tcp-request content reject"
@@ -316,7 +321,11 @@ def _render_network_rules(settings: IngressSettings, backend: ProxyBackend) -> I
 
 
 def _render_timeouts(route: IngressRoute) -> Iterator[str]:
-    """Yield a route's own timeouts. One that is meant for slow requests never shortens that of WebSockets."""
+    """Yield a route's own timeouts.
+
+    In HTTP mode, the route's timeout is meant for slow requests, so it never shortens the timeout of WebSockets
+    (tunnels).
+    """
     if route.timeout and route.mode == "http":
         yield f"  timeout server {route.timeout}s\n  timeout tunnel {max(route.timeout, _TUNNEL_SECONDS)}s"
     elif route.timeout:
@@ -324,11 +333,12 @@ def _render_timeouts(route: IngressRoute) -> Iterator[str]:
 
 
 def _render_retries(route: IngressRoute) -> Iterator[str]:
-    """Yield the rules that retry a failed connection, or a GET that got no response, once.
+    """Yield the rules that retry once after a failed connection, or after a GET that got no response.
 
-    A request may be what crashes a task, so it is repeated at most once. HAProxy has a single count for repeated
-    requests and failed connections. One retry is enough for failed connections only if a task that refuses them is
-    taken out at once, and only a check can bring such a task back. So this applies only to routes with checks.
+    A request may be what crashes a task, so it is repeated at most once. HAProxy has a single retry count, so failed
+    connections then also get only one retry. That is enough only if a task that refuses connections is taken out of
+    service at once. Only HAProxy's health check can bring such a task back, so these rules are limited to routes that
+    allow this check (`route.checked`).
     """
     if route.checked:
         yield "  retries 1\n  retry-on conn-failure empty-response\n  http-request disable-l7-retry unless METH_GET"
@@ -367,6 +377,7 @@ def _render_request_rules(settings: IngressSettings, route: IngressRoute, name: 
 def _render_response_rules(route: IngressRoute) -> Iterator[str]:
     """Yield a route's rules for responses: a prefix for the paths in its own redirects, and HSTS."""
     if prefix := (route.location_prefix or "").rstrip("/"):
+        # Only a redirect to one of the route's own host names, or to a bare path, gets the prefix.
         own = "|".join(host.replace(".", "[.]") for host in route.hosts)
         yield f"  http-response replace-header Location '^(https?://(?:{own})(?::[0-9]+)?)?(/(?!/).*)' '\\1{prefix}\\2'"
     if route.hsts:

@@ -1,8 +1,14 @@
 """The main loop of the ingress, which keeps HAProxy in line with Marathon's routes and with the settings file.
 
-A "route" is one published port of an app. In each round, the controller makes a plan of what to serve. If only tasks
-have changed, it updates the server slots of the backends through HAProxy's runtime API. Otherwise it checks a new
-configuration and reloads. It then reports the result to Marathon, and writes it to `status.json` for `mesosctl status`.
+In each round, the controller makes a plan of what to serve. If only tasks have changed, it updates the slots through
+HAProxy's runtime API. Otherwise it checks a new configuration and reloads. It then reports the result to Marathon, and
+writes it to `status.json` for `mesosctl status`.
+
+Words used here:
+- A *route* is one published port of an app. The *feed* fetches the routes from Marathon.
+- A *backend* serves one route in HAProxy. Each of its *slots* is a `server` line with a task's address, or is free.
+- The *findings* are the results of testing the served host names and the connections to the tasks.
+- A *trouble* is a message about a problem of the ingress itself, as opposed to a problem of one app.
 """
 
 from __future__ import annotations
@@ -64,6 +70,7 @@ class IngressController:
         self._settings_file = settings_file
         self._settings = read_settings(settings_file)
         self._identity = read_identity(settings_file, self._settings)
+        """The name under which this ingress reports to Marathon, and related details."""
         Path(self._settings.work_dir).mkdir(parents=True, exist_ok=True)
         Path(self._settings.run_dir, "empty").mkdir(parents=True, exist_ok=True)
 
@@ -79,6 +86,7 @@ class IngressController:
 
         self._probe_token = secrets.token_hex(16)
         self._can_keep_idle = True
+        """Whether this HAProxy knows the option that keeps idle connections open during a reload."""
         self._state = _ProxyState.NOT_STARTED
         self._applied: ProxyPlan | None = None
         """The plan that HAProxy loaded last, with the slots as they are now."""
@@ -98,6 +106,7 @@ class IngressController:
             asyncio.get_running_loop().add_signal_handler(number, self._stop)
         asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, self._renewal.retry_now)
 
+        # The check returns an error message, or "" if HAProxy accepts the option.
         self._can_keep_idle = not await self._haproxy.check_configuration(KEEP_IDLE_TRIAL)
         async with ChallengeServer(lambda: self._settings, self._acme_client.challenge_answer).listen():
             await self._serve()
@@ -128,7 +137,8 @@ class IngressController:
     async def _update_once(self) -> None:
         """Read the settings, apply the current plan, and report the result.
 
-        If that fails after HAProxy has started, it keeps its old configuration, whose tasks are still kept up to date.
+        If the update fails after HAProxy has started, HAProxy keeps its old configuration. The tasks in that
+        configuration are still kept up to date.
         """
         refusal = ""
         try:
@@ -143,7 +153,8 @@ class IngressController:
         await self._publish(self._applied, refusal)
 
     def _read_settings(self) -> None:
-        # Keep the old object if nothing has changed, because the feed reconnects whenever it sees a new one.
+        # Keep the old object if nothing has changed, because the feed reconnects whenever it sees a new settings
+        # object.
         if (settings := read_settings(self._settings_file)) != self._settings:
             self._settings = settings
         self._identity = read_identity(self._settings_file, self._settings)
@@ -151,6 +162,7 @@ class IngressController:
     async def _apply_plan(self) -> None:
         """Make a plan and apply it: through the runtime API if only tasks have changed, and by a reload otherwise."""
         plan, running = self._make_plan(), self._applied
+        # The layout is everything that only a reload can change.
         if running and self._state is _ProxyState.LOADED and plan.layout == running.layout:
             await self._change_slots(running.backends, plan.backends)
         else:
@@ -212,10 +224,13 @@ class IngressController:
         if self._applied is None:
             return
 
+        # The latest routes from Marathon, after deciding which app of a blue-green deployment group gets the host
+        # names.
         routes = {backend_name(member.route): member.route for member in resolve_members(self._feed.routes)}
         old_backends, new_backends = self._applied.backends, []
         for backend in old_backends:
             route = routes.get(backend.name, backend.route)
+            # Without a reload, a backend cannot get more slots than it has.
             slots = assign_slots(route, backend.slots)[: len(backend.slots)]
             if get_access_settings(route) != get_access_settings(backend.route):
                 slots = tuple(slot if slot in backend.slots else None for slot in slots)
@@ -228,7 +243,7 @@ class IngressController:
     async def _publish(self, plan: ProxyPlan, refusal: str) -> None:
         """Start testing the applied plan, and report its state to Marathon and to `mesosctl status`.
 
-        `refusal` is the reason why a newer plan could not be applied, or "".
+        `failure` is the reason why a newer plan could not be applied, or "".
         """
         served = proofs.list_served_names(plan, self._probe_token)
         doubted_hosts, self._doubted_hosts = self._doubted_hosts, set()
@@ -236,6 +251,7 @@ class IngressController:
             plan, served, doubted_hosts=doubted_hosts, doubted_tasks=await self._fetch_failed_tasks(plan)
         )
 
+        # Without revisions, the routes did not come from a Marathon that accepts reports.
         if plan.fed.revisions is None:
             self._reporter.set_report(None)
         else:
@@ -291,8 +307,10 @@ def main() -> int:
     parser.add_argument("settings", type=Path, help="the file of settings, as JSON")
     parser.add_argument("--probe", action="store_true", help="try each host name of the running ingress, and exit")
     arguments = parser.parse_args()
+
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
     os.umask(0o077)
+
     try:
         asyncio.run(
             _probe_running_ingress(arguments.settings)

@@ -1,7 +1,8 @@
 """Finds out which certificates and routes make HAProxy refuse the ingress's configuration.
 
-One bad app or certificate must not block the others. This module bisects the configuration, letting HAProxy check each
-half, so that the controller can leave out only the parts to blame.
+A "route" is one published port of an app, and has one backend. One bad app or certificate must not block the others.
+This module bisects the configuration, letting HAProxy check each half, so that the ingress can leave out only the parts
+to blame.
 """
 
 from __future__ import annotations
@@ -17,8 +18,9 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 Part = TypeVar("Part")
 Objection = Callable[[CertificateChoice, Sequence[ProxyBackend]], Awaitable[str]]
-"""A function that has HAProxy check a configuration with these certificates and backends, and returns its error
-message, or "" if it is valid.
+"""A function that has HAProxy check a configuration with these certificates and backends.
+
+It returns HAProxy's error message, or "" if the configuration is valid.
 """
 
 _LONGEST_REASON = 300
