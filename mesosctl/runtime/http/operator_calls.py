@@ -66,7 +66,8 @@ def admit_call(request: web.Request, call: WireMessage, kind: WireEnum | None) -
     """Record a call in the request's audit entry, and raise Refusal (403) if the caller may not make it."""
     name = kind.value if kind else "UNKNOWN"
     changes = name not in READING_CALLS and not name.startswith("WAIT_")
-    describe(request, name, describe_call_target(getattr(call, name.lower(), None)), changes=changes)
+    arguments = getattr(call, name.lower(), None)
+    describe(request, action=name, target=describe_call_target(arguments), changes=changes)
     permit_of(request).require_call(name)
 
 
@@ -156,27 +157,29 @@ def common_functions(api: ModuleType) -> dict[Any, Any]:
     `api` is the module that defines the server's messages: `protocol.master` or `protocol.agent`. Each handler takes
     the context and the call, and returns a Response or an HTTP status.
     """
-    kind, response, call_type = api.Response.Type, api.Response, api.Call.Type
+    response = api.Response
+    response_type = api.Response.Type
+    call_type = api.Call.Type
 
     def get_health(context: CommonContext, call: Any) -> Any:
-        return response(type=kind.GET_HEALTH, get_health=CommonResponse.GetHealth(healthy=True))
+        return response(type=response_type.GET_HEALTH, get_health=CommonResponse.GetHealth(healthy=True))
 
     def get_flags(context: CommonContext, call: Any) -> Any:
         context.permit.require("view_flags")
         flags = tuple(Flag(name, value) for name, value in context.flags.items())
-        return response(type=kind.GET_FLAGS, get_flags=CommonResponse.GetFlags(flags))
+        return response(type=response_type.GET_FLAGS, get_flags=CommonResponse.GetFlags(flags))
 
     def get_version(context: CommonContext, call: Any) -> Any:
         version = VersionInfo(**describe_version())  # type: ignore[arg-type]
-        return response(type=kind.GET_VERSION, get_version=CommonResponse.GetVersion(version))
+        return response(type=response_type.GET_VERSION, get_version=CommonResponse.GetVersion(version))
 
     async def get_metrics(context: CommonContext, call: Any) -> Any:
         metrics = tuple(Metric(name, value) for name, value in sorted((await context.metrics()).items()))
-        return response(type=kind.GET_METRICS, get_metrics=CommonResponse.GetMetrics(metrics))
+        return response(type=response_type.GET_METRICS, get_metrics=CommonResponse.GetMetrics(metrics))
 
     def get_logging_level(context: CommonContext, call: Any) -> Any:
         level = CommonResponse.GetLoggingLevel(context.log_level.level)
-        return response(type=kind.GET_LOGGING_LEVEL, get_logging_level=level)
+        return response(type=response_type.GET_LOGGING_LEVEL, get_logging_level=level)
 
     def set_logging_level(context: CommonContext, call: Any) -> Any:
         context.permit.require("set_log_level")
@@ -186,12 +189,12 @@ def common_functions(api: ModuleType) -> dict[Any, Any]:
 
     def list_files(context: CommonContext, call: Any) -> Any:
         listing = CommonResponse.ListFiles(tuple(context.files.browse(call.list_files.path, context.permit)))
-        return response(type=kind.LIST_FILES, list_files=listing)
+        return response(type=response_type.LIST_FILES, list_files=listing)
 
     def read_file(context: CommonContext, call: Any) -> Any:
         arguments = call.read_file
         size, data = context.files.read(arguments.path, arguments.offset, arguments.length, context.permit)
-        return response(type=kind.READ_FILE, read_file=CommonResponse.ReadFile(size, data))
+        return response(type=response_type.READ_FILE, read_file=CommonResponse.ReadFile(size, data))
 
     functions = (
         get_health,

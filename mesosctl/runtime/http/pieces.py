@@ -111,7 +111,9 @@ class Later(Generic[T]):
 
     async def encode_in_pieces(self, write: Callable[[list[object]], bytes]) -> list[bytes]:
         """Encode all entries with `write`, letting other tasks run in between, and return the bytes of each piece."""
-        return [b"".join(piece) async for piece in _consume_in_pieces(self.parts(write))] if self._items else []
+        if not self._items:
+            return []
+        return [b"".join(piece) async for piece in _consume_in_pieces(self.parts(write))]
 
 
 def later_if_many(view: Callable[[T], object], items: Sequence[T]) -> object:
@@ -155,6 +157,7 @@ def _fill_gaps(text: bytes, lists: Sequence[Later[Any]]) -> Iterator[bytes]:
             # Each batch is encoded as a list of its own, so drop its brackets.
             yield from _fill_gaps(separator + entries[1:-1], inner_lists)
             separator = b","
+        # An empty list had no batch, so its opening bracket has not been written yet.
         yield (b"]" if len(later) else b"[]") + suffix
 
 

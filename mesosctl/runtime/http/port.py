@@ -131,10 +131,12 @@ class ListeningPort(web.BaseSite):
             if tls:
                 await self._wait_until_readable(connection)
                 first_byte = connection.recv(1, socket.MSG_PEEK)
-                if first_byte != _HANDSHAKE and not (first_byte and self._may_be_plain(connection)):
-                    await send_https_hint(connection)
-                    raise ConnectionAbortedError
-                tls = tls if first_byte == _HANDSHAKE else None
+                if first_byte != _HANDSHAKE:
+                    # An empty `first_byte` means that the client has closed the connection.
+                    if not (first_byte and self._may_be_plain(connection)):
+                        await send_https_hint(connection)
+                        raise ConnectionAbortedError  # The handler below closes the connection.
+                    tls = None
         except (OSError, asyncio.CancelledError):
             connection.close()
             return
@@ -155,5 +157,5 @@ class ListeningPort(web.BaseSite):
             self._loop.remove_reader(sock)
 
 
-def _close_listener(listener: socket.socket, ended: object) -> None:
+def _close_listener(listener: socket.socket, ended_task: object) -> None:
     listener.close()

@@ -79,7 +79,8 @@ def format_mesos_metrics(metrics: Mapping[str, float]) -> str:
     """Return the metrics of a master or an agent, given by their Mesos names, in Prometheus' text format."""
     exposition = Exposition()
     for path, value in metrics.items():
-        match = next(filter(None, (pattern.fullmatch(path) for pattern in _LABELLED)), None)
+        matches = (pattern.fullmatch(path) for pattern in _LABELLED)
+        match = next(filter(None, matches), None)  # of the first pattern that fits
         labels = match.groupdict() if match else {}
 
         # Cut each label's value out of the name, and put a placeholder into the help text. Going from right to left
@@ -88,7 +89,7 @@ def format_mesos_metrics(metrics: Mapping[str, float]) -> str:
         for label in reversed(labels):
             assert match
             start, end = match.span(label)
-            name = name[: start - 1] + name[end:]
+            name = name[: start - 1] + name[end:]  # also drops the slash before the value
             help_text = f"{help_text[:start]}{label.upper()}{help_text[end:]}"
         if "framework" in labels:
             labels["framework"] = unquote(labels["framework"])

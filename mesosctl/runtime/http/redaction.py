@@ -41,7 +41,7 @@ def _with_hidden_value(pair: Environment.Variable | Parameter, kind: ValueKind) 
 
 def redact_for_caller(permit: Permit, answer: T) -> T:
     """Return `answer` without the secrets that the caller may not see. If it is awaitable, so is the result."""
-    if not permit.is_limited:
+    if not permit.is_limited:  # an administrator, or a server without user accounts
         return answer
     return cast("T", _redact_when_ready(answer) if isawaitable(answer) else redact_secrets(answer))
 
@@ -66,12 +66,11 @@ def redact_secrets(value: Any) -> Any:
     if isinstance(value, Struct):
         if hide := _WITHOUT_SECRETS.get(type(value)):
             value = hide(value)
-        field_values = ((name, getattr(value, name)) for name in value.__struct_fields__)
-        changed = {
-            name: redacted_item
-            for name, item in field_values
-            if item and (redacted_item := redact_secrets(item)) is not item
-        }
+        changed: dict[str, Any] = {}
+        for name in value.__struct_fields__:
+            item = getattr(value, name)
+            if item and (redacted_item := redact_secrets(item)) is not item:
+                changed[name] = redacted_item
         return replace(value, **changed) if changed else value
 
     if isinstance(value, Mapping):

@@ -17,7 +17,7 @@ from aiohttp import web
 class TolerantPaths(web.PlainResource):
     """A fallback resource for the paths that no route of an application matches exactly. Register it last."""
 
-    def __init__(self, router: web.UrlDispatcher, *, longer: bool = False) -> None:
+    def __init__(self, router: web.UrlDispatcher, *, allow_extra_segments: bool = False) -> None:
         """Create the fallback for `router`.
 
         With `allow_extra_segments`, a request's path may continue beyond a route's path, as in Mesos. The longest
@@ -26,7 +26,7 @@ class TolerantPaths(web.PlainResource):
         # The router tries the resources under "/" last, whatever the request's path is.
         super().__init__("/")
         self._router = router
-        self._longer = longer
+        self._longer = allow_extra_segments
 
     @cached_property
     def _plain_resources(self) -> dict[str, list[web.PlainResource]]:
@@ -44,7 +44,7 @@ class TolerantPaths(web.PlainResource):
         """
         path = normalize_path(request.rel_url.raw_path)
         if path != request.rel_url.raw_path:
-            # If no route has the clean path either, the router calls this method again with it.
+            # If no route has the clean path either, the router calls this method again, with the clean path.
             clean_match = await self._router.resolve(_clone_with_path(request, path))
             problem = clean_match.http_exception
             if problem is None:
@@ -52,14 +52,18 @@ class TolerantPaths(web.PlainResource):
             return None, problem.allowed_methods if isinstance(problem, web.HTTPMethodNotAllowed) else set()
 
         if self._longer:
-            depth = max((path.count("/") for path in self._plain_resources), default=0)
-            for prefix in reversed([*accumulate(f"/{step}" for step in path.split("/")[1 : depth + 1])]):
+            # For /a/b/c, try /a/b/c, /a/b and /a, but no prefix with more segments than the deepest route has.
+            max_depth = max((route.count("/") for route in self._plain_resources), default=0)
+            segments = path.split("/")[1:]
+            prefixes = list(accumulate(f"/{segment}" for segment in segments[:max_depth]))
+            for prefix in reversed(prefixes):
                 shortened_request = _clone_with_path(request, prefix)
                 if candidates := self._plain_resources.get(shortened_request.rel_url.path):
-                    # A path has one resource for each set of methods.
+                    # A path can have several resources, each for other HTTP methods.
                     resolutions = [await resource.resolve(shortened_request) for resource in candidates]
                     first_match = next((match for match, _ in resolutions if match is not None), None)
-                    return first_match, set[str]().union(*(allowed for _, allowed in resolutions))
+                    allowed_methods = {method for _, methods in resolutions for method in methods}
+                    return first_match, allowed_methods
         return None, set()
 
 

@@ -35,14 +35,15 @@ def create_application(prefix: str, routes: Iterable[web.RouteDef]) -> web.Appli
     A handler may raise Refusal, or DecodeError for status 400, and the client gets the message as plain text. A body of
     more than MAX_BODY_BYTES is refused with 413, and is not read at all if its length is known.
     """
+    limit_body = limit_length(MAX_BODY_BYTES, exempt_content_type=MediaType.RECORDIO)
     app = web.Application(
-        middlewares=[_keep_last_headers, _convert_errors_to_text, limit_length(MAX_BODY_BYTES, but=MediaType.RECORDIO)],
-        client_max_size=MAX_BODY_BYTES,
+        middlewares=[_keep_last_headers, _convert_errors_to_text, limit_body], client_max_size=MAX_BODY_BYTES
     )
     for route in routes:
         for path in (route.path, prefix + route.path):
             web.RouteDef(route.method, path, route.handler, route.kwargs).register(app.router)
-    app.router.register_resource(TolerantPaths(app.router, longer=True))
+    # As in Mesos, a path with surplus slashes or extra segments still finds its route.
+    app.router.register_resource(TolerantPaths(app.router, allow_extra_segments=True))
     return app
 
 
@@ -88,7 +89,9 @@ def create_site(
     """Create a listening port for `runner`, which the caller must start. `serve` explains the arguments."""
     # The runner has been set up.
     assert runner.server is not None
+    # `FirstLine` reads a connection's first line, and hands it either to the code for drivers or to the HTTP server.
     protocol = partial(FirstLine, runner.server, receive, connections) if receive else runner.server
+    # `plain_too` is the setting that lets every client use plain HTTP on a TLS port.
     plain: MayBePlain | None = (lambda connection: True) if tls and tls.plain_too else may_be_plain
     return ListeningPort(runner, protocol, (ip, port), connections, tls.server if tls else None, plain)
 
@@ -124,7 +127,7 @@ async def without_jsonp(request: web.Request, handler: Handler) -> web.StreamRes
     return await handler(request)
 
 
-def limit_length(max_bytes: int, *, but: str | None = None) -> Middleware:
+def limit_length(max_bytes: int, *, exempt_content_type: str | None = None) -> Middleware:
     """Return a middleware that answers 413 if a request announces a body of more than `max_bytes`.
 
     The body is not read. Requests of the type `exempt_content_type` may have any length.
@@ -133,7 +136,7 @@ def limit_length(max_bytes: int, *, but: str | None = None) -> Middleware:
     @web.middleware
     async def check(request: web.Request, handler: Handler) -> web.StreamResponse:
         length = request.content_length
-        if length is not None and length > max_bytes and request.content_type != but:
+        if length is not None and length > max_bytes and request.content_type != exempt_content_type:
             raise web.HTTPRequestEntityTooLarge(max_bytes, length)
         return await handler(request)
 

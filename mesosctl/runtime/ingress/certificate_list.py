@@ -55,7 +55,9 @@ class CertificateChoice(NamedTuple):
 
     def served_for(self, name: str) -> ServerCertificate:
         """Return the certificate that a client gets when it connects to `name`, which may be the fallback."""
-        return self.fallback if is_address(name) else self.find_matching(name) or self.fallback
+        if is_address(name):
+            return self.fallback
+        return self.find_matching(name) or self.fallback
 
 
 @functools.lru_cache(maxsize=8192)
@@ -126,6 +128,7 @@ def write(run_dir: str, choice: CertificateChoice) -> None:
 def is_address(name: str) -> bool:
     """Check whether `name` is an IP address. Clients do not send those as the server name in a TLS handshake."""
     try:
+        # The first test spares most host names the slower parsing.
         return name[-1].isdigit() and ipaddress.ip_address(name) is not None
     except ValueError:
         return False
@@ -140,15 +143,15 @@ def _list_entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate
     # The first line is HAProxy's default certificate. "!*" keeps it from also matching the names that it contains.
     yield choice.fallback, ["!*"]
 
-    exceptions: dict[str, list[str]] = {}
+    exclusions_by_wildcard: dict[str, list[str]] = {}
     for name, certificate in choice.by_name.items():
         # Names with an ACME certificate need no exclusion: their entries are exact and ECDSA, so HAProxy prefers them
         # anyway. There could also be more of them than fit on a line.
         if not name.startswith("*") and not certificate.source.startswith(_FROM_ACME):
-            exceptions.setdefault(_to_wildcard(name), []).append(f"!{name}")
+            exclusions_by_wildcard.setdefault(_to_wildcard(name), []).append(f"!{name}")
 
     for name, certificate in choice.by_name.items():
-        filters = [name, *exceptions.get(name, ())]
+        filters = [name, *exclusions_by_wildcard.get(name, ())]
         yield certificate, [spelling for pattern in filters for spelling in (pattern, f"{pattern}.")]
 
 

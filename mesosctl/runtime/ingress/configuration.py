@@ -1,8 +1,9 @@
 """Renders the ingress's configuration file for HAProxy 2.4 and later.
 
-A "route" is one published port of a Marathon app, and becomes one backend. Clients reach it by host name on the HTTP
-and HTTPS ports, or at its own "service port". The values of a route have passed an allow-list before they get here, so
-they are inserted without escaping. A "probe" is a test request that the ingress sends to itself (see `proofs`).
+The ingress is the reverse proxy in front of Marathon's apps. A "route" is one published port of an app, and becomes one
+backend. Clients reach a route by host name on the HTTP and HTTPS ports, or at its own "service port". The values of a
+route have passed an allow-list before they get here, so they are inserted without escaping. A "probe" is a test request
+that the ingress sends to itself (see `proofs`). The "controller" is the Python process that runs HAProxy.
 
 The frontends only identify the client and choose a backend. All access restrictions are in the backend, so that they
 apply however a request arrives. The frontends pass on what they know in these variables:
@@ -52,8 +53,11 @@ _FORWARDING_HEADERS = "^(x[-_]forwarded[-_].*|forwarded|x[-_]real[-_]ip)$"
 """Matches the headers that proxies set, also with underscores, which CGI and its descendants treat like dashes."""
 _PARENT_SEGMENT = r"(/|%2f|\x5c|%5c)([.]|%2e){2}(/|%2f|\x5c|%5c|;|$)"
 """Matches `/../` in a path, also when it is percent-encoded or written with backslashes."""
-_BY_NAME, _IS_INTERNAL = "{ var(txn.host) -m found }", "{ var(txn.internal) -m found }"
-_IS_PROBE, _OVER_HTTPS = "{ var(txn.probe) -m found }", "{ var(txn.scheme) -m str https }"
+# HAProxy conditions on the variables that the module's docstring lists.
+_BY_NAME = "{ var(txn.host) -m found }"
+_IS_INTERNAL = "{ var(txn.internal) -m found }"
+_IS_PROBE = "{ var(txn.probe) -m found }"
+_OVER_HTTPS = "{ var(txn.scheme) -m str https }"
 
 
 class ProxyContext(NamedTuple):
@@ -140,8 +144,16 @@ def _render_host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBa
     if settings.acme:
         yield f"  use_backend _acme if {{ path_beg {CHALLENGE_PATH} }}"
 
-    rules = [(backend, path) for backend in backends if backend.route.hosts for path in backend.route.paths or [""]]
-    for backend, path in sorted(rules, key=lambda rule: (-rule[0].route.weight, -len(rule[1]))):
+    rules: list[tuple[ProxyBackend, str]] = []
+    for backend in backends:
+        if backend.route.hosts:
+            rules += [(backend, path) for path in backend.route.paths or [""]]
+
+    def precedence(rule: tuple[ProxyBackend, str]) -> tuple[int, int]:
+        backend, path = rule
+        return -backend.route.weight, -len(path)
+
+    for backend, path in sorted(rules, key=precedence):
         on_path = f" {_render_path_condition(settings.policy, backend.route, path)}" if path else ""
         for host in backend.route.hosts:
             yield f"  use_backend {backend.name} if {{ var(txn.host) -m str {host} }}{on_path}"
@@ -252,8 +264,8 @@ def _render_forwarding_headers(policy: IngressPolicy) -> Iterator[str]:
         unless_proxied = " unless proxied" if policy.trusted_proxies else ""
         yield f"  http-request del-header '{_FORWARDING_HEADERS}' -m reg{unless_proxied}"
     yield "  http-request set-header X-Forwarded-For %[src]"
-    unless_told = " unless proxied has_scheme" if policy.trusted_proxies else ""
-    yield f"  http-request set-header X-Forwarded-Port %[dst_port]{unless_told}"
+    unless_set_by_proxy = " unless proxied has_scheme" if policy.trusted_proxies else ""
+    yield f"  http-request set-header X-Forwarded-Port %[dst_port]{unless_set_by_proxy}"
     yield "  http-request set-header X-Forwarded-Proto %[var(txn.scheme)]"
 
 
@@ -275,7 +287,7 @@ def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterato
     """
     route, name = backend.route, backend.name
     if route.auth:
-        _, user, hashed = route.auth.split(":")
+        _realm, user, hashed = route.auth.split(":")
         yield f"userlist {name}\n  user {user} password '{hashed}'"
 
     yield f"backend {name}\n  mode {route.mode}\n  balance {route.balance}"
@@ -302,7 +314,11 @@ def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterato
     if options := _render_server_options(route):
         yield f"  default-server {options}"
     for number, slot in enumerate(backend.slots):
-        yield f"  server s{number} {slot[0]}:{slot[1]}" if slot else f"  server s{number} 127.0.0.1:1 disabled"
+        if slot:
+            host, port = slot
+            yield f"  server s{number} {host}:{port}"
+        else:
+            yield f"  server s{number} 127.0.0.1:1 disabled"
 
 
 def _render_network_rules(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
@@ -390,7 +406,8 @@ def _render_sticky_cookie(policy: IngressPolicy, route: IngressRoute, name: str)
     The cookie's value is a hash of the task's address, so it is valid on every ingress host.
     """
     if route.sticky and policy.cookie_per_app:
-        key = hashlib.sha256(repr(route.owner).encode()).hexdigest()  # the same for all apps of a deployment group
+        # `route.owner` is the same for the blue and the green version of an app, so they share the cookie.
+        key = hashlib.sha256(repr(route.owner).encode()).hexdigest()
         yield f"  cookie mesos_task_{key[:8]} insert indirect nocache httponly dynamic\n  dynamic-cookie-key {key}"
     elif route.sticky:
         key = hashlib.sha256(name.encode()).hexdigest()

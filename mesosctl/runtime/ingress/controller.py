@@ -140,17 +140,17 @@ class IngressController:
         If the update fails after HAProxy has started, HAProxy keeps its old configuration. The tasks in that
         configuration are still kept up to date.
         """
-        refusal = ""
+        failure = ""
         try:
             self._read_settings()
             await self._apply_plan()
         except _FAILURES as error:
             if self._state is _ProxyState.NOT_STARTED:
                 raise
-            self._state, refusal = _ProxyState.UNCERTAIN, str(error)
+            self._state, failure = _ProxyState.UNCERTAIN, str(error)
             await self._refresh_running_slots()
         assert self._applied is not None
-        await self._publish(self._applied, refusal)
+        await self._publish(self._applied, failure)
 
     def _read_settings(self) -> None:
         # Keep the old object if nothing has changed, because the feed reconnects whenever it sees a new settings
@@ -179,9 +179,10 @@ class IngressController:
     async def _change_slots(self, old: Sequence[ProxyBackend], new: Sequence[ProxyBackend]) -> None:
         """Change the tasks in the backends' server slots through HAProxy's runtime API."""
         old_by_name = {backend.name: backend for backend in old}
-        if commands := [
-            command for backend in new for command in build_slot_commands(old_by_name[backend.name], backend)
-        ]:
+        commands: list[str] = []
+        for backend in new:
+            commands += build_slot_commands(old_by_name[backend.name], backend)
+        if commands:
             await self._haproxy.run_commands(commands)
 
     async def _drop_refused_parts(self, plan: ProxyPlan) -> ProxyPlan:
@@ -191,8 +192,10 @@ class IngressController:
         """
         while objection := await self._check_configuration(plan, plan.certificates, plan.backends):
             culprits = await find_culprits(plan, functools.partial(self._check_configuration, plan))
-            if culprits.keys() <= self._planner.refused.keys():
+            has_new_culprit = not culprits.keys() <= self._planner.refused.keys()
+            if not has_new_culprit:
                 raise HaproxyError(f"HAProxy refuses its configuration: {objection}")
+            # The planner leaves out everything in `refused`.
             self._planner.refused |= culprits
             plan = self._make_plan()
         return plan
@@ -240,7 +243,7 @@ class IngressController:
         with contextlib.suppress(HaproxyError):
             await self._change_slots(old_backends, new_backends)
 
-    async def _publish(self, plan: ProxyPlan, refusal: str) -> None:
+    async def _publish(self, plan: ProxyPlan, failure: str) -> None:
         """Start testing the applied plan, and report its state to Marathon and to `mesosctl status`.
 
         `failure` is the reason why a newer plan could not be applied, or "".
@@ -256,11 +259,11 @@ class IngressController:
             self._reporter.set_report(None)
         else:
             self._reporter.set_report(
-                self._findings.make_report(plan, self._identity, refusal, self._renewal.list_failures())
+                self._findings.make_report(plan, self._identity, failure, self._renewal.list_failures())
             )
 
         self._status_writer.write(self._settings.run_dir, proofs.SERVED_FILE, served)
-        self._status_writer.write(self._settings.run_dir, STATUS_FILE, self._make_status(plan, refusal))
+        self._status_writer.write(self._settings.run_dir, STATUS_FILE, self._make_status(plan, failure))
 
     async def _fetch_failed_tasks(self, plan: ProxyPlan) -> set[TaskAddress]:
         """Return the tasks that HAProxy's own checks have taken out of service.
@@ -273,9 +276,9 @@ class IngressController:
         failed = await self._haproxy.list_down_servers()
         return {slot for backend in plan.backends for slot in find_down_addresses(backend, failed)}
 
-    def _make_status(self, plan: ProxyPlan, refusal: str) -> dict[str, object]:
+    def _make_status(self, plan: ProxyPlan, failure: str) -> dict[str, object]:
         """Return the content of `status.json`."""
-        troubles = (refusal, *self._findings.list_host_troubles(plan), self._feed.trouble)
+        troubles = (failure, *self._findings.list_host_troubles(plan), self._feed.trouble)  # the first is shown
         return {
             "apps": len({route.app for route in plan.served}),
             "tasks": len({(backend.route.owner, slot) for backend in plan.backends for slot in backend.slots if slot}),
@@ -290,9 +293,12 @@ def _find_affected_hosts(old: ProxyPlan | None, new: ProxyPlan) -> set[str]:
     """Return the host names that a reload from `old` to `new` may have changed for clients."""
     if old is None:
         return set()
-    before, after = ({backend.route for backend in plan.backends} for plan in (old, new))
+
+    old_routes = {backend.route for backend in old.backends}
+    new_routes = {backend.route for backend in new.backends}
     affects_all = (old.settings, old.ports, old.certificates) != (new.settings, new.ports, new.certificates)
-    return {host for route in (after if affects_all else before ^ after) for host in route.hosts}
+    affected_routes = new_routes if affects_all else old_routes.symmetric_difference(new_routes)
+    return {host for route in affected_routes for host in route.hosts}
 
 
 async def _probe_running_ingress(settings_file: Path) -> None:

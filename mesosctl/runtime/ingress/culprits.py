@@ -26,31 +26,31 @@ It returns HAProxy's error message, or "" if the configuration is valid.
 _LONGEST_REASON = 300
 
 
-async def find_culprits(plan: ProxyPlan, objection: Objection) -> dict[IngressRoute | ServerCertificate, str]:
+async def find_culprits(plan: ProxyPlan, find_error: Objection) -> dict[IngressRoute | ServerCertificate, str]:
     """Return the certificates and routes of `plan` that HAProxy refuses, each with its reason.
 
     The result is empty if HAProxy refuses even a configuration without any certificates or routes.
     """
     no_certificates = certificate_list.make_trial_choice(())
-    if await objection(no_certificates, ()):
+    if await find_error(no_certificates, ()):
         return {}
 
     certificates = list(dict.fromkeys((plan.certificates.fallback, *plan.certificates.by_name.values())))
     bad_certificates = await _bisect(
-        certificates, lambda subset: objection(certificate_list.make_trial_choice(subset), ())
+        certificates, lambda subset: find_error(certificate_list.make_trial_choice(subset), ())
     )
-    bad_backends = await _bisect(plan.backends, lambda subset: objection(no_certificates, subset))
+    bad_backends = await _bisect(plan.backends, lambda subset: find_error(no_certificates, subset))
     return {**dict(bad_certificates), **{backend.route: reason for backend, reason in bad_backends}}
 
 
 async def _bisect(
-    parts: Sequence[Part], objection: Callable[[Sequence[Part]], Awaitable[str]]
+    parts: Sequence[Part], find_error: Callable[[Sequence[Part]], Awaitable[str]]
 ) -> list[tuple[Part, str]]:
     """Return each of `parts` that is refused on its own, with the reason, by checking halves recursively."""
-    if not parts or not (reason := await objection(parts)):
+    if not parts or not (reason := await find_error(parts)):
         return []
     if len(parts) == 1:
         # HAProxy's message begins with a position in the trial configuration, which would help nobody.
         return [(parts[0], reason.rpartition(" : ")[2][:_LONGEST_REASON])]
     middle = len(parts) // 2
-    return [*await _bisect(parts[:middle], objection), *await _bisect(parts[middle:], objection)]
+    return [*await _bisect(parts[:middle], find_error), *await _bisect(parts[middle:], find_error)]
