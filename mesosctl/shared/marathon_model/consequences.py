@@ -2,6 +2,9 @@
 
 These are its instances, URLs, service ports, DNS names, VIPs (virtual service addresses) and persistent volumes. The
 result is part of the report of a dry run.
+
+A `RunSpec` is the definition of an app or a pod. The "ingress" is the HAProxy that serves the apps' URLs and service
+ports, and a "route" is what an app's labels ask it to serve for one port.
 """
 
 from __future__ import annotations
@@ -23,6 +26,7 @@ class ClusterServices(NamedTuple):
 
     ingress: IngressFacts | None = None
     has_names: bool = False
+    """Whether the cluster has DNS names and VIPs for its apps."""
     apache_mesos: bool = False
     """Whether the agents are those of Apache Mesos or Clusterd."""
 
@@ -58,6 +62,7 @@ def compute_consequences(
         ports=compare_sides(lambda side: _list_service_ports(side, ingress)) if ingress else GainedAndLost(),
         names=compare_sides(_list_dns_names) if services.has_names else GainedAndLost(),
         vips=compare_sides(_list_vips) if services.has_names else GainedAndLost(),
+        # `defined_sizes` returns a dict by the volume's name, so this compares the names.
         volumes=compare_sides(defined_sizes),
         changed_volumes=tuple(_find_changed_volumes(before, after)) if before and after else (),
     )

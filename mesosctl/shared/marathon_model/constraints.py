@@ -20,8 +20,8 @@ _NUMBER = re.compile(r"-?[0-9]{1,15}(\.[0-9]+)?")
 def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None]) -> bool:
     """Return whether a constraint allows one more instance on an agent.
 
-    `here` is the value of the constraint's field on that agent. `placed` has the field's value on the agent of each
-    other instance of the app. None stands for an agent that does not have the field.
+    `agent_value` is the value of the constraint's field on that agent. `instance_values` has the field's value on the
+    agent of each other instance of the app. None stands for an agent that does not have the field.
     """
     if here is None:
         return constraint.operator == "UNLIKE"
@@ -38,7 +38,7 @@ def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None
         case "CLUSTER" if value:
             return here == value
 
-    # The others depend on where the app's other instances run. The last of them is GROUP_BY.
+    # The other operators depend on where the app's other instances run.
     others = Counter(placed)
     match constraint.operator:
         case "UNIQUE":
@@ -47,6 +47,7 @@ def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None
             return all(other == here for other in others)
         case "MAX_PER":
             return others[here] < int(value)
+    # Only GROUP_BY is left.
     return _is_spread_evenly(here, others, int(value or 1))
 
 
@@ -71,10 +72,10 @@ def _is_same_number(first: str, second: str) -> bool:
 
 
 def _is_spread_evenly(here: str, others: Counter[str | None], groups: int) -> bool:
-    """Return whether GROUP_BY allows another instance on an agent whose field has the value `here`.
+    """Return whether GROUP_BY allows another instance on an agent whose field has the value `agent_value`.
 
-    `others` counts the existing instances by value. A value without instances is always allowed. Any other is allowed
-    only if no value has fewer instances, and at least `groups` values are in use.
+    `instance_counts` counts the existing instances by value. A value without instances is always allowed. Any other is
+    allowed only if no value has fewer instances, and at least `min_groups` values are in use.
     """
     group_sizes = [count for group, count in others.items() if group is not None]
     if not others[here]:

@@ -1,9 +1,12 @@
 """Decides how the ingress serves apps that have the same label `HAPROXY_DEPLOYMENT_GROUP`, as in a blue-green release.
 
-Such apps may ask for the same host name or port, which is called a "claim". But a task must never be reachable with
-less protection than its own labels ask for. So each app keeps its own route, and apps pool their tasks only if their
-labels give the same "access", such as the same authentication and allowed networks. If they differ, one app gets the
-claim and the other loses it. Marathon and the ingress both use this module, so that they agree.
+The ingress is the HAProxy in front of the apps. A "route" is what an app's labels ask it to serve for one of the app's
+ports, and a "claim" is a host name or a service port that a route asks for.
+
+The apps of a deployment group may make the same claim. But a task must never be reachable with less protection than its
+own labels ask for. So each app keeps its own route, and apps pool their tasks only if their labels give the same
+"access", such as the same authentication and allowed networks. If their access differs, one app gets the claim and the
+other loses it. Marathon and the ingress both use this module, so that they agree.
 """
 
 from __future__ import annotations
@@ -40,8 +43,10 @@ class GroupMember(NamedTuple):
 
 
 def get_access_settings(route: IngressRoute) -> dict[str, object]:
-    """Return the settings that decide who reaches a route's tasks and how, by the suffix of the label that sets
-    each.
+    """Return the settings that decide who reaches a route's tasks, and how.
+
+    Each key is the end of the name of the label that sets it: `AUTH` stands for `HAPROXY_0_AUTH`, if the route is for
+    the app's first port.
     """
     return {
         "GROUP": frozenset(route.groups or [INTERNAL]),
@@ -76,6 +81,7 @@ def resolve_members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
     groups: dict[object, list[IngressRoute]] = {}
     for route in routes:
         if route.deployment_group:
+            # `owner` consists of the app's parent group in Marathon, the deployment group, and the index of the port.
             groups.setdefault(route.owner, []).append(route)
         else:
             yield GroupMember(route)
@@ -87,8 +93,8 @@ def resolve_members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
 def find_new_rivalries(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple[str, str]]:
     """Yield the id of each running app that would lose a claim to another app of its group, with an explanation.
 
-    `old` and `new` are the apps before and after a change. A conflict between two apps that existed before is not
-    reported.
+    `old` and `new` are the apps before and after a change. If the same two apps were already in conflict before the
+    change, they are not reported.
     """
     existing_pairs = {frozenset((route.app, rival.app)) for route, _, rival in _find_rivalries(old)}
     for route, claim, rival in _find_rivalries(new):

@@ -1,7 +1,11 @@
 """Applies requested changes to Marathon's tree of groups, which contains all apps and pods.
 
 An `Edit` is one such change. `TreeDraft` parses and validates edits, and produces the new tree without storing or
-deploying it. All routes of Marathon's API that change the tree use it, and so do the dry run and the toolkit's preview.
+deploying it. All routes of Marathon's API that change the tree use it. So do Marathon's dry run, and the preview that
+mesosctl computes for a Marathon without dry runs.
+
+A "spec" (`RunSpec`) is the definition of an app or a pod. To "admit" one means to parse its JSON and to check that a
+Marathon with the given settings (`Setup`) accepts it.
 """
 
 from __future__ import annotations
@@ -71,7 +75,7 @@ def read_id(raw: object) -> str:
 def split_into_requests(change: Change) -> Iterator[list[Edit]]:
     """Yield the edits of a change, with one list for each API request that would make it, in their order.
 
-    Jobs are left out, because they are not in the tree.
+    A `Change` is everything that one command wants to do. Its jobs are left out, because they are not in the tree.
     """
     presence = Presence.NEW if change.create_only else Presence.ANY
     yield from ([Edit("group", read_id(raw), raw)] for raw in change.groups)
@@ -102,7 +106,7 @@ class TreeDraft:
         self._pending_groups: set[str] = set()
         """The ids of the groups that contain a pending app or pod."""
         self._removed: set[str] = set()
-        """The ids that are still to be removed from `_root`, which is also done for all together."""
+        """The ids that are still to be removed from `_root`. They too are removed all at once."""
         self.written: list[RunSpec] = []
         """The apps and pods that have resulted from the edits, in their order."""
 
@@ -137,8 +141,9 @@ class TreeDraft:
                 raise _make_not_found_error("App", edit.id)
 
     def _admit_app(self, edit: Edit) -> App:
-        """Return the app that an edit results in: a stored earlier version, an update of the existing app, or a new
-        app.
+        """Return the app that an edit results in.
+
+        That is a stored earlier version, an update of the existing app, or a new app.
         """
         raw, old, network = edit.raw, self._find_spec(edit.id), self._setup.network_name
         if edit.presence is not Presence.NEW:
@@ -165,7 +170,8 @@ class TreeDraft:
     def _put_spec(self, spec: RunSpec, presence: Presence) -> None:
         """Add an app or a pod to the draft, or replace it.
 
-        Raise RefusedEdit if something else has its id, or if a new app would exceed `--max_apps`.
+        Raise RefusedEdit if its id is taken, or if a new app would exceed `--max_apps`. An id is taken if it belongs to
+        a group, or to a pod when this is an app or the reverse, or to anything at all when `presence` is NEW.
         """
         old = self._find_spec(spec.id)
         if old is not None and (presence is Presence.NEW or type(old) is not type(spec)):
@@ -182,6 +188,7 @@ class TreeDraft:
 
         self._pending_specs[spec.id] = spec
         self.written.append(spec)
+
         group = parent(spec.id)
         while group != ROOT:
             self._pending_groups.add(group)

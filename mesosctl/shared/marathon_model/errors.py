@@ -22,7 +22,7 @@ class Violation(msgspec.Struct, frozen=True, order=True):
     fix: str = ""
     """What to do, if the message does not say so."""
     id: str = ""
-    """The id of the app, pod or group, if the check covered several."""
+    """The id of the app, pod or group that breaks the rule. It is set only by checks of several definitions at once."""
 
     @property
     def text(self) -> str:
@@ -35,6 +35,7 @@ class ModelError(Exception):
     status: int
     """The status of the HTTP response."""
     code: Code
+    """The kind of refusal, under which a dry run reports the error."""
     violations: tuple[Violation, ...]
 
     def body(self) -> dict[str, object]:

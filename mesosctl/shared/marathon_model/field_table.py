@@ -25,7 +25,7 @@ class Implemented:
 
     note: str = ""
     becomes: str = ""
-    """For a field of older Marathon releases, the current field as which it is stored and shown."""
+    """If this is a field of older Marathon releases: the path of the current field to which it is converted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,12 +67,14 @@ def _mark_implemented(names: str, below: str = "") -> Table:
 
 
 def _mark_legacy(names: str, below: str, becomes: str) -> Table:
-    """Return entries for fields that older Marathon releases had under the path `below`, and are now under
-    `becomes`.
+    """Return entries for fields that older Marathon releases had under the path `below`.
+
+    Their current path begins with `becomes` instead.
     """
     return {f"{below}.{name}": Implemented(becomes=f"{becomes}.{name}") for name in names.split()}
 
 
+# Treatments that several fields share. Their texts appear on the reference page or in error messages.
 _SECRETS = Implemented("See [secrets](../secrets.md).")
 LOGIN = RefusedField("logins in definitions are not supported; put the registry's into the inventory's docker.logins")
 _LINUX = RefusedField(
@@ -84,6 +86,8 @@ _LIMIT = Implemented(
     "At least the request, or `unlimited`. Outside Docker it needs `tasks.enforce_cpus` or `tasks.enforce_mem`."
 )
 _GPUS = Implemented("Needs the feature `gpu_resources`.")
+
+# Lists of field names that occur in several places, separated by spaces.
 _PERSISTENT = "type size maxSize constraints"
 _MAPPING = "containerPort hostPort labels.* name protocol servicePort networkNames"
 _FETCH = "uri extract executable cache destPath"
@@ -221,6 +225,7 @@ TABLES: dict[Kind, Table] = {"app": APP, "pod": POD, "group": GROUP}
 
 # Size limits. The module `validation_limits` applies them, and docs/reference/limits.md is generated from them.
 
+# The arguments of `InputLimit` are the name in Marathon's `--limits`, the default, the unit, and what is limited.
 INSTANCES = InputLimit("instances", 10_000, LimitUnit.INSTANCES, "Instances of an app or a pod.")
 PORTS = InputLimit("ports", 256, LimitUnit.ITEMS, "Ports of an app, or of all containers of a pod.")
 CONTAINERS = InputLimit("containers", 32, LimitUnit.ITEMS, "Containers of a pod.")

@@ -133,8 +133,9 @@ def find_pod(root: Group, id: str) -> Pod | None:
 
 
 def put(root: Group, item: App | Pod | Group) -> Group:
-    """Return the tree with this app, pod or group added, or replaced if it exists. Missing parent groups are
-    created.
+    """Return the tree with this app, pod or group added, or replaced if it exists.
+
+    Missing parent groups are created.
     """
     if item.id == root.id and isinstance(item, Group):
         return item
@@ -189,9 +190,7 @@ def find_touched_specs(old: Group, new: Group) -> dict[str, tuple[RunSpec | None
 
 
 def _find_unshared_specs(group: Group, other: Group) -> Iterator[tuple[str, RunSpec]]:
-    """Yield the id and the definition of each app and pod below `group` for which `other` does not hold the same
-    object.
-    """
+    """Yield the id and the definition of each app and pod below `group`, unless `other` has the very same object."""
     if group is not other:
         yield from ((id, app) for id, app in group.apps.items() if id not in other.apps or other.apps[id] is not app)
         yield from ((id, pod) for id, pod in group.pods.items() if id not in other.pods or other.pods[id] is not pod)

@@ -5,7 +5,8 @@ Each app in a list is a whole definition, not a partial update. Ids are relative
 original Marathon's RAML (types/group.raml) and its docs/application-groups.md.
 
 A "form" is a struct that holds the JSON as the client sent it, with None for what was left out. JSON of the wrong shape
-raises InvalidJson, and values that break a rule raise ValidationError.
+raises InvalidJson, and values that break a rule raise ValidationError. `admit` parses an app or a pod, and checks that
+a Marathon with the given settings (`Setup`) accepts it.
 """
 
 from __future__ import annotations
@@ -162,8 +163,8 @@ def _parse_member_app(group: Group, raw: Json, setup: Setup) -> App:
 def _require_unchanged_pod(group: Group, raw: Json, setup: Setup) -> None:
     """Raise ValidationError unless this entry of a group's `pods` matches a pod that the group already has.
 
-    An exported group lists its pods, or their statuses with the definition under `spec`. Clients may send such an
-    export back, but cannot create or change pods that way.
+    When Marathon shows a group, it lists the pods, or their statuses with the definition under `spec`. Clients may send
+    that JSON back, but cannot create or change pods that way.
     """
     spec = raw.get("spec", raw)
     old = group.pods.get(make_absolute(str(raw.get("id")), group.id))
@@ -225,8 +226,10 @@ def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None,
     """Return the pod that the JSON defines, with its defaults filled in. Raise InvalidJson if it cannot be read.
 
     A relative id is resolved against the group `base`. Container networks without a name get `network_name`. `old` is
-    the pod that this one replaces, if any. As for apps, its `maxLaunchDelay` is kept unless the JSON sets one.
+    the pod that this one replaces, if any. Its `maxLaunchDelay` is kept unless the JSON sets one, so that a changed
+    default does not restart the pod.
     """
+    # Only Marathon sets `versionInfo`, so what the client has sent is dropped.
     pod_fields = {name: value for name, value in raw.items() if name != "versionInfo"} if isinstance(raw, dict) else raw
     pod = read(pod_fields, Pod)
     if old is not None and read(pod_fields, _DelayForm).scheduling.backoff.maxLaunchDelay is None:
@@ -238,6 +241,7 @@ def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None,
         needs_name = network.mode == "container" and not network.name
         networks.append(_replace(network, name=network_name) if needs_name else network)
 
+    # A resident pod has persistent volumes.
     if pod.resident:
         pod = _replace(pod, scheduling=_apply_resident_defaults(pod.scheduling))
 
