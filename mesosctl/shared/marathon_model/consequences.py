@@ -43,21 +43,24 @@ def compute_consequences(
     assert spec is not None
 
     def compare_sides(list_items: Callable[[RunSpec], Iterable[str]]) -> GainedAndLost:
-        old_items, new_items = (dict.fromkeys(list_items(side) if side else ()) for side in (before, after))
+        """Return the items that `list_items` finds only in `after`, and those that it finds only in `before`."""
+        old_items = dict.fromkeys(list_items(before) if before else ())
+        new_items = dict.fromkeys(list_items(after) if after else ())
         gained = tuple(item for item in new_items if item not in old_items)
         lost = tuple(item for item in old_items if item not in new_items)
         return GainedAndLost(gained, lost)
 
     action = classify_change(before, after, is_restarted=is_restarted)
-    counts = (before.instances if before else 0, after.instances if after else 0)
+    instances_before = before.instances if before else 0
+    instances_after = after.instances if after else 0
     ingress = services.ingress
     return Consequences(
         id=spec.id,
         kind="app" if isinstance(spec, App) else "pod",
         action=action,
-        instances_before=counts[0],
-        instances_after=counts[1],
-        restarts=min(counts) if action in ("replace", "restart") else 0,
+        instances_before=instances_before,
+        instances_after=instances_after,
+        restarts=min(instances_before, instances_after) if action in ("replace", "restart") else 0,
         urls=compare_sides(lambda side: _list_urls(side, ingress)) if ingress else GainedAndLost(),
         ports=compare_sides(lambda side: _list_service_ports(side, ingress)) if ingress else GainedAndLost(),
         names=compare_sides(_list_dns_names) if services.has_names else GainedAndLost(),
@@ -82,7 +85,8 @@ def classify_change(before: RunSpec | None, after: RunSpec | None, *, is_restart
 
 
 def _list_served_routes(spec: RunSpec, ingress: IngressFacts) -> Iterator[IngressRoute]:
-    return filter(ingress.serves, compute_exposure(spec).routes if isinstance(spec, App) else ())
+    routes = compute_exposure(spec).routes if isinstance(spec, App) else ()
+    return filter(ingress.serves, routes)
 
 
 def _list_urls(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:
@@ -102,12 +106,19 @@ def _list_dns_names(spec: RunSpec) -> Iterator[str]:
 
 
 def _list_vips(spec: RunSpec) -> Iterator[str]:
-    return (f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in vip_labels(spec)[0])
+    valid_vips, _problems = vip_labels(spec)
+    return (f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in valid_vips)
 
 
 def _find_changed_volumes(before: RunSpec, after: RunSpec) -> Iterator[VolumeChange]:
     """Yield the persistent volumes that exist before and after the change, and that grow or get another path."""
-    paths, sizes, new_paths = shown_names(before), defined_sizes(before), shown_names(after)
+    # All three are by the volume's name. `shown_names` has an app's mount paths, or a pod's volume names.
+    old_paths = shown_names(before)
+    old_sizes = defined_sizes(before)
+    new_paths = shown_names(after)
+
     for name, size in defined_sizes(after).items():
-        if name in sizes and (size > sizes[name] or new_paths[name] != paths[name]):
-            yield VolumeChange(path_before=paths[name], path=new_paths[name], size_before=sizes[name], size=size)
+        if name in old_sizes and (size > old_sizes[name] or new_paths[name] != old_paths[name]):
+            yield VolumeChange(
+                path_before=old_paths[name], path=new_paths[name], size_before=old_sizes[name], size=size
+            )

@@ -17,48 +17,48 @@ from mesosctl.shared.patterns import MatchOutcome, match_whole
 _NUMBER = re.compile(r"-?[0-9]{1,15}(\.[0-9]+)?")
 
 
-def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None]) -> bool:
+def allows(constraint: Constraint, agent_value: str | None, instance_values: Iterable[str | None]) -> bool:
     """Return whether a constraint allows one more instance on an agent.
 
     `agent_value` is the value of the constraint's field on that agent. `instance_values` has the field's value on the
     agent of each other instance of the app. None stands for an agent that does not have the field.
     """
-    if here is None:
+    if agent_value is None:
         return constraint.operator == "UNLIKE"
 
     # These operators look only at this agent.
     value = constraint.value or ""
     match constraint.operator:
         case "LIKE":
-            return match_whole(value, here) is MatchOutcome.MATCH
+            return match_whole(value, agent_value) is MatchOutcome.MATCH
         case "UNLIKE":
-            return match_whole(value, here) is MatchOutcome.MISMATCH
+            return match_whole(value, agent_value) is MatchOutcome.MISMATCH
         case "IS":
-            return here == value or _is_same_number(here, value)
+            return agent_value == value or _is_same_number(agent_value, value)
         case "CLUSTER" if value:
-            return here == value
+            return agent_value == value
 
     # The other operators depend on where the app's other instances run.
-    others = Counter(placed)
+    instance_counts = Counter(instance_values)
     match constraint.operator:
         case "UNIQUE":
-            return here not in others
+            return agent_value not in instance_counts
         case "CLUSTER":
-            return all(other == here for other in others)
+            return all(other == agent_value for other in instance_counts)
         case "MAX_PER":
-            return others[here] < int(value)
+            return instance_counts[agent_value] < int(value)
     # Only GROUP_BY is left.
-    return _is_spread_evenly(here, others, int(value or 1))
+    return _is_spread_evenly(agent_value, instance_counts, int(value or 1))
 
 
-def is_undecided(constraint: Constraint, here: str | None) -> bool:
+def is_undecided(constraint: Constraint, agent_value: str | None) -> bool:
     """Return whether the constraint's regular expression cannot be evaluated in time for this value.
 
     The value then does not satisfy the constraint.
     """
-    if here is None or constraint.operator not in ("LIKE", "UNLIKE"):
+    if agent_value is None or constraint.operator not in ("LIKE", "UNLIKE"):
         return False
-    return match_whole(constraint.value or "", here) is MatchOutcome.UNDECIDED
+    return match_whole(constraint.value or "", agent_value) is MatchOutcome.UNDECIDED
 
 
 def _is_same_number(first: str, second: str) -> bool:
@@ -71,13 +71,13 @@ def _is_same_number(first: str, second: str) -> bool:
     return round(float(first), 3) == round(float(second), 3)
 
 
-def _is_spread_evenly(here: str, others: Counter[str | None], groups: int) -> bool:
+def _is_spread_evenly(agent_value: str, instance_counts: Counter[str | None], min_groups: int) -> bool:
     """Return whether GROUP_BY allows another instance on an agent whose field has the value `agent_value`.
 
     `instance_counts` counts the existing instances by value. A value without instances is always allowed. Any other is
     allowed only if no value has fewer instances, and at least `min_groups` values are in use.
     """
-    group_sizes = [count for group, count in others.items() if group is not None]
-    if not others[here]:
+    group_sizes = [count for group, count in instance_counts.items() if group is not None]
+    if not instance_counts[agent_value]:
         return True
-    return len(group_sizes) >= groups and others[here] == min(group_sizes)
+    return len(group_sizes) >= min_groups and instance_counts[agent_value] == min(group_sizes)

@@ -35,11 +35,15 @@ class GroupMember(NamedTuple):
     @property
     def own_part(self) -> IngressRoute:
         """The route without the host names and the port that another member serves."""
-        names = {claim.name for claim in (*self.shared, *dict(self.lost))}
-        if not names:
+        lost_claims = [claim for claim, _holder in self.lost]
+        # A claim's name is `host name HOST` or `port PORT`.
+        served_by_others = {claim.name for claim in (*self.shared, *lost_claims)}
+        if not served_by_others:
             return self.route
-        hosts = tuple(host for host in self.route.hosts if f"host name {host}" not in names)
-        return _replace(self.route, hosts=hosts, port=None if f"port {self.route.port}" in names else self.route.port)
+
+        hosts = tuple(host for host in self.route.hosts if f"host name {host}" not in served_by_others)
+        port = None if f"port {self.route.port}" in served_by_others else self.route.port
+        return _replace(self.route, hosts=hosts, port=port)
 
 
 def get_access_settings(route: IngressRoute) -> dict[str, object]:
@@ -109,8 +113,9 @@ def _find_rivalries(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, Ingress
     running = (app for app in apps if app.instances and list_deployment_groups(app))
     routes = {(route.app, route.index): route for app in running for route in compute_exposure(app).routes}
     for member in resolve_members(routes.values()):
-        for claim, rival in member.lost[:1]:
-            yield member.route, claim, routes[rival, member.route.index]
+        if member.lost:
+            claim, rival_id = member.lost[0]
+            yield member.route, claim, routes[rival_id, member.route.index]
 
 
 def _resolve_group(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
@@ -121,19 +126,20 @@ def _resolve_group(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
     """
     holders: dict[IngressClaim, str] = {}
     for pool in _split_into_pools(group):
-        apps = {route.app for route in pool}
+        pool_apps = {route.app for route in pool}
         upstreams = tuple(upstream for route in pool for upstream in route.upstreams)
         instances = sum(route.instances for route in pool)
         publishes_port = all(route.publishes_port for route in pool)
 
         for route in pool:
+            # The route becomes the holder of each of its claims that has none yet.
             claim_holders = {claim: holders.setdefault(claim, route.app) for claim in sorted(route.claims)}
             yield GroupMember(
                 route=_replace(route, upstreams=upstreams, instances=instances, publishes_port=publishes_port),
                 shared=frozenset(
-                    claim for claim, holder in claim_holders.items() if holder in apps and holder != route.app
+                    claim for claim, holder in claim_holders.items() if holder in pool_apps and holder != route.app
                 ),
-                lost=tuple((claim, holder) for claim, holder in claim_holders.items() if holder not in apps),
+                lost=tuple((claim, holder) for claim, holder in claim_holders.items() if holder not in pool_apps),
             )
 
 

@@ -78,10 +78,12 @@ def split_into_requests(change: Change) -> Iterator[list[Edit]]:
     A `Change` is everything that one command wants to do. Its jobs are left out, because they are not in the tree.
     """
     presence = Presence.NEW if change.create_only else Presence.ANY
-    yield from ([Edit("group", read_id(raw), raw)] for raw in change.groups)
+    for raw in change.groups:
+        yield [Edit("group", read_id(raw), raw)]
     if change.apps:
         yield [Edit("app", read_id(raw), raw, presence, change.partial) for raw in change.apps]
-    yield from ([Edit("pod", read_id(raw), raw, presence)] for raw in change.pods)
+    for raw in change.pods:
+        yield [Edit("pod", read_id(raw), raw, presence)]
     if change.restarts:
         yield [Edit("restart", make_absolute(id)) for id in change.restarts]
     if change.removals:
@@ -145,7 +147,10 @@ class TreeDraft:
 
         That is a stored earlier version, an update of the existing app, or a new app.
         """
-        raw, old, network = edit.raw, self._find_spec(edit.id), self._setup.network_name
+        raw = edit.raw
+        old = self._find_spec(edit.id)
+        network = self._setup.network_name
+
         if edit.presence is not Presence.NEW:
             if set(raw) == {"id", "version"}:
                 return self._get_earlier_app(edit.id, raw["version"])

@@ -27,9 +27,10 @@ _NAME = re.compile(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
 def make_absolute(id: str, base: str = ROOT) -> str:
     """Return the id as an absolute path without `.` and `..`. A relative id is resolved against the group `base`."""
     steps: list[str] = []
-    for step in (id if id.startswith("/") else f"{base}/{id}").split("/"):
+    path = id if id.startswith("/") else f"{base}/{id}"
+    for step in path.split("/"):
         if step == "..":
-            del steps[-1:]
+            del steps[-1:]  # Unlike `pop`, this does nothing at the root.
         elif step not in ("", "."):
             steps.append(step)
     return "/" + "/".join(steps)
@@ -52,8 +53,9 @@ def child_of(group: str, id: str) -> str | None:
     """
     if not is_below(group, id):
         return None
-    base = "" if group == ROOT else group
-    return base + "/" + id[len(base) + 1 :].split("/", 1)[0]
+    prefix = ROOT if group == ROOT else group + "/"
+    child_name = id.removeprefix(prefix).partition("/")[0]
+    return prefix + child_name
 
 
 def is_well_formed(id: str) -> bool:
@@ -205,7 +207,8 @@ def remove(root: Group, id: str) -> Group:
 
 def remove_all(root: Group, ids: Collection[str]) -> Group:
     """Return the tree without the apps, pods and groups with these ids, copying each group only once."""
-    direct_ids, ids_by_subgroup = set[str](), dict[str, list[str]]()
+    direct_ids: set[str] = set()
+    ids_by_subgroup: dict[str, list[str]] = {}
     for id in ids:
         child_id = child_of(root.id, id)
         if child_id == id:
@@ -247,13 +250,14 @@ def resolve_dependencies(root: Group) -> dict[str, frozenset[str]]:
             for id in (*collect_apps(group), *collect_pods(group)):
                 declared_by_id[id] |= frozenset(group.dependencies)
 
-    # Expand each target, and each distinct set of targets, only once.
-    targets = {target for ids in declared_by_id.values() for target in ids}
-    members = {target: _expand_dependency(root, target) for target in targets}
-    resolved = {
-        ids: frozenset(other for target in ids for other in members[target]) for ids in set(declared_by_id.values())
+    # A target is an id on which a dependency is declared. Expand each target, and each distinct set of them, only once.
+    all_targets = {target for targets in declared_by_id.values() for target in targets}
+    members = {target: _expand_dependency(root, target) for target in all_targets}
+    expanded = {
+        targets: frozenset(member for target in targets for member in members[target])
+        for targets in set(declared_by_id.values())
     }
-    return {id: resolved[ids] for id, ids in declared_by_id.items()}
+    return {id: expanded[targets] for id, targets in declared_by_id.items()}
 
 
 def dependency_order(root: Group) -> list[tuple[str, ...]]:
@@ -284,8 +288,8 @@ def find_dependency_cycle(root: Group) -> list[str]:
 
 
 def _has_dependencies(root: Group) -> bool:
-    declared = attrgetter("dependencies")
-    return any(group.dependencies or any(map(declared, group.apps.values())) for group in walk(root))
+    get_dependencies = attrgetter("dependencies")
+    return any(group.dependencies or any(map(get_dependencies, group.apps.values())) for group in walk(root))
 
 
 def _sort_topologically(waits_for: dict[str, frozenset[str]]) -> list[tuple[str, ...]]:

@@ -154,7 +154,8 @@ def _parse_member_app(group: Group, raw: Json, setup: Setup) -> App:
     def parse() -> App:
         return parse_app(raw, base=group.id, network_name=setup.network_name, present=group.apps)
 
-    app = admit("app", raw, parse, setup, group.apps.get(make_absolute(str(raw.get("id")), group.id)))
+    old = group.apps.get(make_absolute(str(raw.get("id")), group.id))
+    app = admit("app", raw, parse, setup, old)
     if parent(app.id) != group.id:
         raise ValidationError(_make_not_child_violation(app.id, group))
     return app
@@ -201,7 +202,8 @@ def _parse_items(
     The violations of invalid entries are appended to `violations`. If any entries cannot be read at all, one
     InvalidJson is raised for all of them. In both cases the paths include the entry's position, as in `/apps(2)/id`.
     """
-    parsed, unreadable = [], list[Violation]()
+    parsed = []
+    unreadable: list[Violation] = []
     for i, raw in enumerate(items):
         try:
             parsed.append(parse_item(raw))
