@@ -54,11 +54,14 @@ class ResolverState:
     """The state of the resolver on one host, as it reports it."""
 
     resolving: bool
+    """Whether the resolver answers DNS queries."""
     apps: int = 0
+    """The number of apps that have tasks. `vips` is the number of VIPs."""
     vips: int = 0
     trouble: str = ""
     """Why some tasks cannot use the resolver, or why its names may be out of date. It is "" if all is well."""
     trouble_code: str = ""
+    """The `NamesTrouble` of the most serious trouble, or "" if there is none."""
     findings: tuple[ResolverFinding, ...] = ()
     """All troubles, the most serious first."""
     problems: tuple[str, ...] = ()
@@ -80,6 +83,7 @@ class Resolvers:
     apps: int = 0
     vips: int = 0
     trouble: str = ""
+    """One host's trouble, as "HOST: MESSAGE", or "" if no host has any."""
     trouble_code: str = ""
     problems: tuple[str, ...] = ()
 
@@ -98,7 +102,9 @@ class Resolvers:
         return not self.missing and may_lack_marathon(self.trouble_code)
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the summary that `mesosctl status` prints."""
+        """Return the summary that `mesosctl status` prints. `unasked`, the hosts that did not respond, is not used
+        here.
+        """
         if not self.resolving:
             return Description("not resolving", level="bad", missing=self.missing)
         more = len(self.problems) - _SHOWN_PROBLEMS
@@ -113,7 +119,10 @@ class Resolvers:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that prints the resolver's status report, but only if the resolver answers a DNS query."""
+    """Return a shell command that prints the resolver's status report, but only if the resolver answers a DNS query.
+
+    The shell function `tell` prints a value under a key, here `names`. The surrounding script defines it.
+    """
     return f'! {service.build_dns_check(cluster)} || tell names "$({service.REPORT})"\n'
 
 
@@ -144,7 +153,8 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
     standings = {name: status.standings.get(Role.NAMES) for name, status in statuses.items()}
     working = {name: state for name, state in standings.items() if isinstance(state, ResolverState) and state.resolving}
 
-    # Only one trouble is shown. Prefer one that is specific to its host: while Marathon is down, all hosts report that.
+    # Only one trouble is shown. Prefer a trouble that is specific to its host, because while Marathon is down, all
+    # hosts report that they cannot reach it. `min` does so, since False sorts before True.
     troubled = [name for name, state in working.items() if state.trouble]
     worst = min(troubled, key=lambda name: may_lack_marathon(working[name].trouble_code), default=None)
 
@@ -160,7 +170,10 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
 
 
 def _is_symptom(resolvers: Resolvers, healths: Mapping[str, Health | None]) -> bool:
-    """Return whether the resolvers are unhealthy only because Marathon is, so that `doctor` need not report them."""
+    """Return whether the resolvers are unhealthy only because Marathon is, so that `doctor` need not report them.
+
+    `healths` has the health of each component of the cluster, by name.
+    """
     marathons = healths.get("marathon")
     return marathons is not None and not marathons.healthy and resolvers.only_lacks_marathon
 
@@ -174,6 +187,7 @@ def _describe_rollback_loss(cluster: Cluster) -> str:
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return what `mesosctl reset` has to remove as well, if mesosctl has ever set up the resolver on this host."""
+    # `ownership.paths` are the paths that mesosctl has created or changed on the host.
     if service.FOLDER not in facts.ownership.paths:
         return []
     files = (FileReverted(path=path) for path in service.FILES)

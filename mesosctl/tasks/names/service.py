@@ -1,11 +1,12 @@
 """Installs the service `mesos-names`, which serves the DNS names and virtual IP addresses (VIPs) of apps.
 
-It runs on each agent's host. It is a controller from mesosctl's runtime that follows Marathon and drives two programs:
-unbound as the DNS resolver, and HAProxy for the VIPs. The VIPs live in a network namespace, which network.sh creates
-and connects to the host. The Mesos agent finds the controller's files by itself, so turning this feature on restarts
-nothing.
+The service runs on each agent's host. Its main process, the *controller*, is a program of mesosctl that follows
+Marathon's apps and drives two other programs: unbound as the DNS resolver, and HAProxy for the VIPs. The VIPs live in a
+network namespace, which network.sh creates and connects to the host. The Mesos agent finds the controller's files by
+itself, so turning this feature on restarts nothing.
 
 The functions here do not touch a host. They return resources, which describe its desired state, and shell commands.
+`Facts` is what a host has reported about itself.
 """
 
 from __future__ import annotations
@@ -49,6 +50,7 @@ FOLDER, RUN_DIR = f"/etc/{SERVICE}", f"/run/{SERVICE}"
 SETTINGS_FILE, NETWORK_SCRIPT, STATUS_FILE = f"{FOLDER}/settings.json", f"{FOLDER}/network", f"{RUN_DIR}/status.json"
 FILES = (UNIT, SETTINGS_FILE, NETWORK_SCRIPT)
 DATA_ENTRIES = ("names.json", ".names.json.new")
+"""The files that the controller writes into `names.data_dir`."""
 REPORT = f"""for _ in 1 2 3 4 5 6 7 8; do
 	_report=; {{ read -r _report <{STATUS_FILE}; }} 2>/dev/null
 	case $_report in
@@ -59,9 +61,9 @@ REPORT = f"""for _ in 1 2 3 4 5 6 7 8; do
 done; printf %s "$_report\""""
 """Shell commands that print the controller's status file.
 
-If the controller reports that it cannot reach Marathon, they wait up to 4 seconds, because Marathon may just have
-returned and the controller not have tried again yet. Older releases report no `trouble_code`, so with those they wait
-at any trouble.
+If the controller reports that it cannot reach Marathon, the commands wait up to 4 seconds for that to change. Marathon
+may just have come back, and the controller may not have retried yet. An older controller reports no `trouble_code`, so
+the commands then wait whatever the trouble is.
 """
 APPARMOR = Block(
     path="/etc/apparmor.d/local/usr.sbin.unbound",
@@ -71,8 +73,9 @@ APPARMOR = Block(
 """The AppArmor rules that let unbound use its configuration and control socket in `RUN_DIR`."""
 _DOWN = f"[ ! -f {NETWORK_SCRIPT} ] || sh {NETWORK_SCRIPT} down"
 NETWORK = Command(name=f"network of {SERVICE}", check=":", apply=":", revert=_DOWN, revert_if=f"[ -d {RUN_DIR} ]")
-"""A resource that only lets `mesosctl reset` remove the network. Applying it does nothing: the unit creates the
-network.
+"""A resource whose revert removes the network, for `mesosctl reset`.
+
+Applying it does nothing, because the systemd unit creates the network.
 """
 PORT_ADVICE = (
     "stop that program, or keep it to its own addresses (for dnsmasq: `bind-interfaces` and "
@@ -87,7 +90,9 @@ class NamesUnit(NamedTuple):
     cluster: str
     program: str
     settings: str
+    """The path of the controller's settings file."""
     network: str
+    """The path of the script that sets up the network."""
     run_dir: str
 
 
@@ -198,7 +203,7 @@ def _format_settings(cluster: Cluster) -> str:
 def _marathon_login(cluster: Cluster) -> str:
     """Return USER:PASSWORD with which the controller reads from Marathon, or "" if Marathon has no account for it.
 
-    This is never Marathon's own admin password. An inventory in which that would be the only choice is rejected.
+    The account is never Marathon's administrator. An inventory that would leave no other choice is rejected.
     """
     has_logins = cluster.vault and logins.flags(cluster, Role.MARATHON)
     return f"{NAMES}:{cluster.vault.derive_passwords(NAMES)[0]}" if cluster.vault and has_logins else ""
@@ -233,6 +238,8 @@ def describe_network_conflict(cluster: Cluster, facts: Facts) -> str:
     """Return a message if `names.network` would hide one of the host's routes, and otherwise ""."""
     network = IPv4Network(cluster.names.network)
     for route in facts.network.routes:
+        # Overlapping a wider route through a gateway, such as the default route, does no harm. `direct` means that the
+        # route has no gateway.
         is_hidden = route.network.overlaps(network) and (route.direct or route.network.subnet_of(network))
         if is_hidden and route.device != SERVICE:
             return f"names.network {network} overlaps {route.network} on {route.device}"

@@ -3,15 +3,22 @@
 The inventory lists a host by its *entry*: whatever one types after `ssh`. An entry that is one of the host's own IP
 addresses is used as it is. For a name, an alias or a public address, the first of these rules that applies decides:
 
-1. The `address` in the inventory's `host_settings`.
+1. The `address` in the inventory's `host_settings`. Its kind is `GIVEN`.
 2. The address to which the other hosts resolve the entry, if the host has it. This lets a host follow its DNS name.
 3. The address that the host already has in the cluster.
 4. The host's only address that the other hosts can reach.
 
 If several addresses remain, the host keeps its entry, and `safety_checks.network` refuses to install it.
 
-The answer for a host is a `ClusterAddress`, which the code calls its *place*. *Facts* are what a host has reported over
-SSH, such as its interfaces and how it resolves the other entries. A host that could not be reached has none.
+Words used here:
+
+- A *place* is the answer for one host, a `ClusterAddress`. `host.place` is the answer so far, and `host.ip` is its IP
+  address. Without a place, `host.ip` is the entry. `cluster.origins.learned.places` holds the places of all hosts.
+- A place is of the kind `RESOLVED` if DNS gives the address to the other hosts, and `FOUND` if it does not. The kind
+  `NAME` means that an earlier release has configured the host's services with its name, which they keep.
+- *Facts* are what a host has reported over SSH, such as its interfaces and how it resolves the other entries. A host
+  that could not be reached has no facts.
+- `own_addresses(facts)` are the addresses with which a host was installed, as opposed to those on its interfaces.
 """
 
 from __future__ import annotations
@@ -104,7 +111,10 @@ class AddressFinder:
         return place and self._note_how_agent_listens(host, place)
 
     def list_candidates(self, host: Host) -> list[str]:
-        """Return the addresses at which the others may reach a host with facts. The one we logged in at comes first."""
+        """Return the addresses at which the other hosts may reach a host that has facts.
+
+        The address at which mesosctl logged in comes first.
+        """
         network = self._facts[host.name].network
         if not network.interfaces:  # the host lacks the program `ip`
             return [ip for ip in (network.login_address,) if ip and not is_loopback(ip)]
@@ -144,7 +154,8 @@ class AddressFinder:
             # The other hosts' lookups would only return the line that mesosctl wrote into their /etc/hosts.
             return None
 
-        # Debian resolves a host's own name to 127.0.1.1, so the host itself is the last one to ask.
+        # Debian resolves a host's own name to 127.0.1.1, so the host's own lookup counts only if no other host has an
+        # answer.
         resolved = self._merge_peer_lookups(host) or facts.network.lookups.get(host.entry, ())
         own = facts.network.addresses
         matches = [ip for ip in resolved if not is_loopback(ip) and (ip in own or not own)]
@@ -177,14 +188,17 @@ class AddressFinder:
         return ClusterAddress(entry=host.entry, ip=candidates[0], kind=self._choose_kind(host, facts))
 
     def _resolve_through_peers(self, host: Host) -> ClusterAddress | None:
-        """Return the address of a host without facts, as the others resolve it. Its own facts overrule this later."""
+        """Return the address of a host without facts, as the other hosts resolve its entry.
+
+        Once the host is reached, its own facts overrule this.
+        """
         resolved = self._merge_peer_lookups(host)
         if self._is_named_by_peers(host):
             return self._keep_name(host, resolved)
         return ClusterAddress(entry=host.entry, ip=resolved[0], kind=AddressKind.RESOLVED) if resolved else None
 
     def _choose_kind(self, host: Host, facts: Facts) -> AddressKind:
-        """Return the kind of an address that not all hosts get from DNS at the moment.
+        """Choose between `RESOLVED` and `FOUND` for an address that not all hosts get from DNS at the moment.
 
         A `FOUND` address is written into /etc/hosts, where it would outlive a change in DNS. So a name that DNS has
         resolved to this host before stays `RESOLVED`.
@@ -219,6 +233,7 @@ class AddressFinder:
 
     @cached_property
     def _configured_peers(self) -> set[str]:
+        """The names and addresses of cluster hosts that appear in the configuration of any host's services."""
         return {address for facts in self._facts.values() for address in named_hosts.collect_configured_peers(facts)}
 
     def _keep_name(self, host: Host, resolved: Sequence[str]) -> ClusterAddress | None:
@@ -260,6 +275,7 @@ class AddressFinder:
 
         An interface is left out if several machines have its address, as they do behind VirtualBox's NAT.
         """
+        # Two entries may lead to the same machine, which must be counted only once.
         machines = {facts.network.machine or name: facts for name, facts in self._facts.items()}
         holders = Counter(ip for facts in machines.values() for ip in set(facts.network.addresses))
 

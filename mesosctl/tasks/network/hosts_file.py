@@ -31,12 +31,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def has_line(host: Host) -> bool:
-    """Return whether a host gets a line in /etc/hosts. It needs an IP address, and a name that is not itself an
-    address.
+    """Return whether a host gets a line in /etc/hosts.
 
-    A name that DNS already resolves gets no line. If the name later pointed to a new address, the line would hide that
-    from the hosts, and from root's ssh.
+    It needs an IP address, and a name that is not itself an address. A name that DNS already resolves gets no line. If
+    DNS later pointed the name to a new address, the line would hide that change from the hosts, and from root's ssh.
     """
+    # `host.entry` is how the inventory lists the host, and is what has been looked up in DNS.
     is_resolved = is_in_dns(host) and host.name == host.entry
     is_name = not (is_address(host.name) or is_named_after_foreign_address(host))
     return is_address(host.address) and is_name and not is_resolved

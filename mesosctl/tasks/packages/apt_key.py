@@ -34,9 +34,10 @@ if ! grep -q {text} {new}; then
 	}} >{new}.text && mv {new}.text {new} || exit
 fi
 mv {new} {path}"""
-# Shell code that fails if the installed key has expired and the repository offers a valid one. A host may lack gpg, so
-# it does what apt does: it runs gpgv on the downloaded package lists. If no valid key is on offer, it only prints a
-# note. Otherwise no run could succeed until the key's owner renews it.
+# Shell code that fails if the installed key has expired and the repository offers a valid one. The failure makes
+# mesosctl download the key again. A host may lack gpg, so the code does what apt does: it runs gpgv on the downloaded
+# package lists. If no valid key is on offer, the code only prints a note, because otherwise every run of mesosctl would
+# fail until the key's owner renews it.
 _IS_CURRENT = """(
 _keys=$(mktemp -d) || exit 0
 trap 'rm -rf "$_keys"' EXIT

@@ -1,12 +1,17 @@
 """Installs the packages of unbound and HAProxy, and keeps the systemd units of those packages from running.
 
-mesosctl's own services run these programs: service discovery (the role `names`) uses both, and the ingress uses
-HAProxy.
+mesosctl's own services run these programs: service discovery (the role `names`) uses both, and the ingress (a reverse
+proxy for apps) uses HAProxy. The functions return resources, which describe a host's desired state.
 
-Each apt transaction takes seconds, whatever it installs. So on a new host these packages are installed before all other
-software, and the other packages join the same transaction. They cannot join a later transaction instead, because
-unbound's units must be masked right before the installation and disabled right after it. On all other hosts, the
-packages are installed in the stage that sets up their service, because that stage may run alone.
+The packages are installed at one of two times:
+
+- On a new host that uses apt, before all other software (`resources`). Each apt transaction takes seconds, whatever it
+  installs, so other packages with `may_go_early` then join this transaction. It does not work the other way round,
+  because unbound's units must be masked right before its installation and disabled right after it.
+- On any other host, together with the service that needs them (`packages_for_role`), because that service may be set
+  up without the earlier steps.
+
+In the shell commands, `recorded 'package NAME'` tests whether mesosctl has installed a package.
 """
 
 from __future__ import annotations
@@ -48,8 +53,8 @@ def acme_packages(cluster: Cluster) -> tuple[str, ...]:
 def _should_install_early(facts: Facts) -> bool:
     """Return whether a host uses apt and is new, so that the packages are installed before its other software.
 
-    A host is new if no release of Mesos is unpacked on it. Neither service can run without one, so the stage that
-    installs the software is certain to come first.
+    A host is new if no release of Mesos is unpacked on it. Neither service discovery nor the ingress can run without a
+    release, so the step that installs the software is certain to run before them.
     """
     return facts.package_manager == "apt" and not facts.releases
 

@@ -17,7 +17,7 @@ from mesosctl.templates.filters import sh
 def renew_signing_key(cluster: Cluster, name: str, *, address: str) -> Command:
     """Return a resource that replaces an expired key once the URL `address` offers it with a later expiry date.
 
-    It does nothing on a host without gpg. The shell functions are in rpm_key.sh.
+    It does nothing on a host without gpg. The shell functions `outdated` and `renew` are in rpm_key.sh.
     """
     exports = "".join(f"export {variable}={sh(value)}\n" for variable, value in list_package_manager_variables(cluster))
     functions = without_comments(importlib.resources.files(__package__).joinpath("rpm_key.sh").read_text())

@@ -1,8 +1,10 @@
 """Installs the command-line tools that mesosctl runs on hosts and that a minimal installation may lack.
 
 Coreutils, sed, grep, awk, bash and systemd's tools are taken for granted, because the package managers depend on them.
-A tool that is already on the host is accepted, however it was installed. A *bundle* is an archive of all the software
-for hosts without internet access.
+A tool that is already on the host is accepted, however it was installed.
+
+Hosts without internet access get their packages from an offline *bundle*, an archive that the operator prepares.
+`Facts` is what a host has reported about itself.
 """
 
 from __future__ import annotations
@@ -44,12 +46,16 @@ TOOLS = (
 )
 PROGRAMS = tuple(program for tool in TOOLS for program in tool.programs)
 KEPT = ("findutils", "diffutils", "util-linux")
-"""The packages that `reset` leaves, because it needs them itself."""
+"""The packages that `mesosctl reset` does not uninstall, because it needs them itself."""
 NOT_IN_MINIMAL = {"debian": ("xz", "bzip2"), "redhat": ("tar", "gzip", "find", "cmp", "xz", "bzip2")}
 """By OS family, the programs that a minimal installation is assumed to lack. A bundle includes their packages."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the host's desired state: the missing packages are installed.
+
+    `may_go_early` lets them join an earlier transaction of the package manager, which saves time.
+    """
     names = missing_packages(cluster, facts)
     if not names or not facts.package_manager:
         return []

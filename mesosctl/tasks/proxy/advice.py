@@ -32,7 +32,7 @@ def warnings(cluster: Cluster) -> list[str]:
 
 
 def login_notes(cluster: Cluster) -> list[str]:
-    """Return a note that lists the files in which every user can read the proxy's login, if there are any."""
+    """Return a note that lists the files in which every user can read the proxy's credentials, if there are any."""
     if not cluster.proxy.configured or not cluster.proxy.username:
         return []
 

@@ -1,8 +1,9 @@
 """Passes the proxy settings on to Mesos tasks.
 
 The fetcher and command tasks inherit the proxy variables from the agent, whose launcher script reads
-/etc/profile.d/proxy.sh. So a change to that file restarts the agent, whichever distribution of Mesos it is. Docker
-tasks get the variables from the file `CONTAINERS`, which mesosctl's own agent reads each time it launches a task.
+/etc/profile.d/proxy.sh (`PROFILE`). So a change to that file restarts the agent, whichever distribution of Mesos it is.
+Docker tasks get the variables from `CONTAINER_PROXY_FILE`, which mesosctl's own agent reads each time it launches a
+task.
 """
 
 from __future__ import annotations
@@ -25,7 +26,9 @@ from mesosctl.tasks.proxy.tool import (
 SERVICE = runtime_programs.AGENT.service
 CONTAINERS = "/etc/mesos-container-proxy.json"
 CONTAINERS_MODULE = "runtime/agent/container_proxy.py"
-"""A module by which a release of mesosctl's runtime can be recognized as one that reads `CONTAINERS`."""
+"""The module of mesosctl's own agent that reads `CONTAINER_PROXY_FILE`. A release without this module ignores the
+file.
+"""
 _RUNNING = "proxy of the running agent"
 RESOURCE_IDS = (f"file {PROFILE}", f"file {CONTAINERS}", _RUNNING)
 """The ids of the resources whose change affects the proxy settings of new tasks."""
@@ -42,8 +45,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         desired.append(FileReverted(path=CONTAINERS))
 
     if host.has(Role.AGENT) and SERVICE in facts.enabled:
-        # Releases up to 0.4 changed the file without restarting the agent, so a running agent may have old variables.
-        # The command itself does nothing: it only notifies the service, which restarts it.
+        # Releases up to 0.4 changed `PROFILE` without restarting the agent, so a running agent may have old variables.
+        # The check fails for such an agent, unless a restart is already pending (the file in `$S/dirty`). Applying the
+        # command does nothing but notify the agent's service, which is then restarted.
         check = f'{read_shell_functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'
         desired.append(Command(name=_RUNNING, check=check, apply=":", notify=(SERVICE,)))
     return desired
@@ -61,6 +65,5 @@ def _render_container_variables(cluster: Cluster) -> str:
     return json.dumps(dict(proxy_url.list_variables(cluster)), indent=2) + "\n"
 
 
-# This tool has no `SettingsReader`, because `proxy show` reads these settings from the running agent
-# (`proxy_processes.py`).
+# This tool has no `readers`, because `proxy show` reads these settings from the running agent (`proxy_processes.py`).
 TOOL = ProxyTool(switch="containers", role=Role.AGENT, resources=resources)

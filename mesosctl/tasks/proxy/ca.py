@@ -29,6 +29,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     head = f"names={quote(' '.join(anchors))}\n{_read_shell_functions()}"
     write_anchors = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
 
+    # `is_as_declared`, `anchor` and `update_store` are functions of ca.sh. They make the store hold exactly the anchors
+    # in `$names`. `$S` is mesosctl's state directory on the host.
     command = FileCommand(
         name="the proxy's certificate authority" if anchors else "removal of the proxy's certificate authority",
         check=f"{head}is_as_declared",

@@ -1,11 +1,12 @@
 """Sets the proxy through which Docker pulls images on an agent's host.
 
-The manual installation guide that mesosctl automates (see docs/install-guide.md) puts it into /etc/sysconfig/docker,
-but the systemd units of current Docker packages no longer read that file. So the proxy goes into a drop-in for the
-unit, and into that file only on hosts where Docker reads it. For the format, see Environment= and EnvironmentFile= in
-systemd.exec(5).
+The manual installation guide that mesosctl automates (see docs/install-guide.md) puts the proxy into
+/etc/sysconfig/docker, but the systemd units of current Docker packages no longer read that file. So the proxy goes into
+a drop-in for the unit, and into that file only on hosts where Docker reads it. For the format, see Environment= and
+EnvironmentFile= in systemd.exec(5).
 
-`TOOL`, at the end, also tells `proxy show`, `proxy test` and `init --from` how to handle Docker (see `tool.py`).
+The functions return resources, which describe a host's desired state. A *node* is a host of the cluster. `TOOL`, at the
+end, also tells `proxy show`, `proxy test` and `init --from` how to handle Docker (see `tool.py`).
 """
 
 from __future__ import annotations
@@ -79,9 +80,11 @@ def _build_environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) ->
 
 
 def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) -> list[Resource]:
-    """Return the resources for one of Docker's files. Its restart is postponed if only the hosts in NO_PROXY change.
+    """Return the resources for one of Docker's files, and postpone Docker's restart if only the nodes in NO_PROXY
+    change.
 
-    The result then also has a reload of systemd and a note for the operator, where needed. `docker_nodes` explains why.
+    A restart may stop containers, which is too high a price each time a host joins or leaves. If it is postponed, the
+    result also has a reload of systemd and a note for the operator, where needed.
     """
     if not isinstance(file, File | Block) or not file.content:
         return [file]
@@ -130,7 +133,11 @@ def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
 
 
 def _waits_for_restart(cluster: Cluster, files: ProxyFiles, key: str, value: str, declared: str) -> bool:
-    """Whether Docker's file is as declared, and the running daemon differs from it only in the list of nodes."""
+    """Whether a setting differs only because Docker's restart was postponed.
+
+    That is so if Docker's file is as declared, and the running daemon's `value` differs from the `declared` one only in
+    the nodes of NO_PROXY.
+    """
     if key != "NoProxy":
         return False
     is_written = any(",".join(docker_nodes.parse_no_proxy(text)) == declared for text in files.docker.values())
@@ -138,9 +145,10 @@ def _waits_for_restart(cluster: Cluster, files: ProxyFiles, key: str, value: str
 
 
 def _find_proxy(answer: PrintedValues, url: str) -> str | None:
-    """Return HOST:PORT of the proxy that the daemon would use for a URL, by Go's rules and its reported settings.
+    """Return HOST:PORT of the proxy that the daemon would use for a URL, by Go's rules.
 
-    Return "" for a direct connection, and None if the daemon is not running.
+    `answer` is the host's output, with the settings that the daemon reports. Return "" for a direct connection, and
+    None if the daemon is not running.
     """
     settings = dict(answer.pairs("docker"))
     if not settings:
@@ -175,9 +183,14 @@ if has docker; then
 	docker_says | while read -r _key _value; do printf '%s\n' "$_value" | setting docker "$_key"; done
 fi
 """
-"""The part of `proxy show` that asks the running daemon for its settings."""
+"""The part of `proxy show` that asks the running daemon for its settings.
+
+The surrounding script defines the functions. `docker_says` prints the settings, and `tell` and `setting` report a value
+to mesosctl.
+"""
 
 
+# `position` orders the tools in the output of `proxy show` and `proxy test`.
 TOOL = ProxyTool(
     switch="docker",
     role=Role.AGENT,

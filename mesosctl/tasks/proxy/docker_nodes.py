@@ -33,6 +33,7 @@ def parse_no_proxy(text: str) -> list[str]:
 
 def differs_only_in_nodes(cluster: Cluster, present: str, desired: str) -> bool:
     """Return whether the `present` and the `desired` text of a file are the same, except perhaps for the nodes."""
+    # `no_proxy.nodes` is the inventory's switch for listing the nodes in NO_PROXY.
     if not cluster.proxy.no_proxy.nodes or _list_other_settings(present) != _list_other_settings(desired):
         return False
 
@@ -63,7 +64,8 @@ def reload_systemd(service: str) -> Resource:
     Without it, the next restart of Docker would still use the old drop-in.
     """
     is_loaded = f'[ "$(systemctl show -p NeedDaemonReload {sh(f"{service}.service")})" != NeedDaemonReload=yes ]'
-    # `$w` is 0 in a dry run, which has not written the drop-in and must still report the reload.
+    # `$w` is 1 in a real run and 0 in a dry run. A dry run has not written the drop-in, so systemd needs no reload yet.
+    # The check must still fail then, so that the plan shows the reload.
     check = f'[ "$w" = 1 ] && {is_loaded}'
     return Command(name="systemd's copy of Docker's drop-in", check=check, apply="systemctl daemon-reload")
 

@@ -80,13 +80,14 @@ def _build_gitproxy_files(cluster: Cluster, *, socat_may_be_old: bool) -> list[R
 
 
 def _find_login_warnings(cluster: Cluster) -> list[str]:
-    """Return a warning for each way in which git or socat would garble the proxy's login."""
+    """Return a warning for each way in which git or socat would garble the proxy's user name and password."""
     login = proxy_url.format_login(cluster.proxy)
     messages = []
     if not login.isascii():
         messages.append("socat 1.7 garbles credentials with non-ASCII characters, so the proxy will refuse git://")
 
-    # git decodes the login, and libcurl before 8.8 decodes it again. No encoding suits both the old and the new ones.
+    # git percent-decodes the credentials, and libcurl before 8.8 decodes them again. So no encoding suits both old and
+    # new versions of libcurl.
     looks_encoded = unquote(login) != login
     if looks_encoded:
         messages.append(
@@ -115,14 +116,23 @@ if has git; then
 	for _key in http.proxy core.gitproxy; do as_login git config --get-all $_key 2>/dev/null | setting git $_key; done
 fi
 """
-"""The part of `proxy show` that reads git's settings."""
+"""The part of `proxy show` that reads git's settings.
+
+The surrounding script defines the functions. `as_login` runs a command with the variables of root's login shell, and
+`tell` and `setting` report a value to mesosctl.
+"""
 
 _TRY_GIT = r"""
 try_git() { run env GIT_CURL_VERBOSE=1 GIT_TRACE=1 GIT_TERMINAL_PROMPT=0 git ls-remote "$1" | saw git "$1"; }
 """
-"""The part of `proxy test` that runs git, for both of its probes."""
+"""The part of `proxy test` that runs git, for both of its probes.
+
+`run` runs git without a network, and `saw` reports the output, which shows the server that git tried to reach.
+"""
 
 
+# `position` orders the tools in the output of `proxy show` and `proxy test`. `excuse_networks` accepts that gitproxy
+# cannot bypass the proxy for a whole network.
 TOOL = ProxyTool(
     switch="git",
     resources=resources,

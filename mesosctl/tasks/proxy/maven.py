@@ -46,7 +46,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def find_unmergeable_files(cluster: Cluster, facts: Facts) -> dict[str, str]:
-    """Return the paths of the settings.xml files that cannot be merged into, each with the reason."""
+    """Return the paths of the settings.xml files into which our proxies cannot be merged, each with the reason."""
     if not _is_on(cluster):
         return {}
 
@@ -73,7 +73,8 @@ def _build_settings_file(cluster: Cluster, facts: Facts, user: User) -> list[Res
     content = _merge_our_proxies(cluster, facts.files.get(path, ""))
     return [
         Directory(path=f"{user.home}/.m2", owner=user.name, group=user.group),
-        # Secret, because the user's own passwords and tokens can be in elements of any name, where no mask finds them.
+        # `secret` hides the whole content from diffs. Masking would not do, because the user's own passwords and tokens
+        # can be in elements of any name.
         File(path=path, content=content, mode="0600", owner=user.name, group=user.group, secret=True),
     ]
 
@@ -136,7 +137,7 @@ _SHOW = r"""
 if [ -f "$home/.m2/settings.xml" ]; then tell maven "$(base64 -w 0 <"$home/.m2/settings.xml")"; fi
 if has mvn; then tell tool maven; fi
 """
-"""The part of `proxy show` that sends root's settings.xml."""
+"""The part of `proxy show` that sends root's settings.xml. `tell KEY VALUE` reports a value to mesosctl."""
 
 _TRY_MAVEN = r"""
 # Maven resolves a parent that exists nowhere from all addresses as repositories, and says for each which way it goes.
@@ -162,9 +163,15 @@ try_maven() {
 		sed -n "s/.*Using connector .* for \(http[^ ]*\)\(.*\)/$n saw maven \1 connector\2/p"
 }
 """  # noqa: E501
-"""The part of `proxy test` that runs Maven."""
+"""The part of `proxy test` that runs Maven.
+
+It writes a project whose parent POM does not exist, and which lists each address to test as a repository. Maven, run
+without a network, then logs for each repository whether it would use a proxy.
+"""
 
 
+# `position` orders the tools in the output of `proxy show` and `proxy test`. `excuse_networks` accepts that Maven
+# cannot bypass the proxy for a whole network.
 TOOL = ProxyTool(
     switch="maven",
     resources=resources,

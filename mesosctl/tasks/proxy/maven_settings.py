@@ -19,9 +19,7 @@ EMPTY = '<?xml version="1.0" encoding="UTF-8"?>\n<settings>\n</settings>\n'
 
 
 class InvalidSettings(MesosctlError):
-    """Raised for a settings.xml that is not a well-formed `<settings>` document, so that nothing can be merged into
-    it.
-    """
+    """Raised for a settings.xml that is not a well-formed `<settings>` document."""
 
 
 @frozen()
@@ -99,8 +97,9 @@ def _insert_after_start_tag(data: bytes, tag: _Tag, text: bytes, close: bytes) -
 
 
 def _locate_elements(data: bytes) -> _Positions:
-    """Parse a settings.xml, and return the byte offsets that `merge` needs. Raise InvalidSettings if it is
-    malformed.
+    """Parse a settings.xml, and return the byte offsets that `merge` needs.
+
+    Raise InvalidSettings if the file is malformed.
     """
     places = _Positions()
     stack: list[str] = []
