@@ -107,12 +107,12 @@ class Resolvers:
         """
         if not self.resolving:
             return Description("not resolving", level="bad", missing=self.missing)
-        more = len(self.problems) - _SHOWN_PROBLEMS
+        hidden_problems = len(self.problems) - _SHOWN_PROBLEMS
         return Description.from_health(
             self.healthy,
             f"{plural(self.apps, 'app')} and {plural(self.vips, 'VIP')} on {plural(self.resolving, 'agent')}",
             *map(printable, self.problems[:_SHOWN_PROBLEMS]),
-            *([f"{more} more in status --output json"] if more > 0 else []),
+            *([f"{hidden_problems} more in status --output json"] if hidden_problems > 0 else []),
             missing=self.missing,
             trouble=printable(self.trouble),
         )
@@ -150,21 +150,21 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
     if not statuses:
         return None
 
-    standings = {name: status.standings.get(Role.NAMES) for name, status in statuses.items()}
-    working = {name: state for name, state in standings.items() if isinstance(state, ResolverState) and state.resolving}
+    states = {name: status.standings.get(Role.NAMES) for name, status in statuses.items()}
+    working = {name: state for name, state in states.items() if isinstance(state, ResolverState) and state.resolving}
 
     # Only one trouble is shown. Prefer a trouble that is specific to its host, because while Marathon is down, all
     # hosts report that they cannot reach it. `min` does so, since False sorts before True.
     troubled = [name for name, state in working.items() if state.trouble]
-    worst = min(troubled, key=lambda name: may_lack_marathon(working[name].trouble_code), default=None)
+    shown_host = min(troubled, key=lambda name: may_lack_marathon(working[name].trouble_code), default=None)
 
     return Resolvers(
         missing=tuple(name for name in statuses if name not in working),
         resolving=len(working),
         apps=max((state.apps for state in working.values()), default=0),
         vips=max((state.vips for state in working.values()), default=0),
-        trouble=f"{worst}: {working[worst].trouble}" if worst else "",
-        trouble_code=working[worst].trouble_code if worst else "",
+        trouble=f"{shown_host}: {working[shown_host].trouble}" if shown_host else "",
+        trouble_code=working[shown_host].trouble_code if shown_host else "",
         problems=tuple(dict.fromkeys(problem for state in working.values() for problem in state.problems)),
     )
 
@@ -174,8 +174,8 @@ def _is_symptom(resolvers: Resolvers, healths: Mapping[str, Health | None]) -> b
 
     `healths` has the health of each component of the cluster, by name.
     """
-    marathons = healths.get("marathon")
-    return marathons is not None and not marathons.healthy and resolvers.only_lacks_marathon
+    marathon_health = healths.get("marathon")
+    return marathon_health is not None and not marathon_health.healthy and resolvers.only_lacks_marathon
 
 
 def _describe_rollback_loss(cluster: Cluster) -> str:

@@ -117,7 +117,8 @@ def split_network(settings: Names) -> NamesNetwork:
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the packages, files and service that a host needs. If it no longer has the role `names`, remove them."""
     if not host.has(Role.NAMES):
-        return _remove_service(facts) if FOLDER in facts.ownership.paths else []
+        was_installed = FOLDER in facts.ownership.paths
+        return _remove_service(facts) if was_installed else []
 
     settings = cluster.names
     unit = NamesUnit(
@@ -137,7 +138,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         File(path=SETTINGS_FILE, content=_format_settings(cluster), mode="0600", secret=True, reread_by=(SERVICE,)),
         File(path=NETWORK_SCRIPT, content=network_script(settings, has_ufw=has_ufw), notify=(SERVICE,)),
         NETWORK,
-        File(path=UNIT, content=render(UNIT[1:], unit), notify=(SERVICE,)),
+        File(path=UNIT, content=render(UNIT, unit), notify=(SERVICE,)),
         Service(
             name=SERVICE, manager=facts.init, ready=f"[ -f {STATUS_FILE} ] && {build_dns_check(cluster)}", start=False
         ),
@@ -162,8 +163,8 @@ def build_dns_check(cluster: Cluster) -> str:
     # The packet has the id "mn", flags that ask for recursion, and one question for an A record. The response must
     # begin with the same id (6d 6e), followed by the flags of an authoritative answer without an error (85 80).
     query = r"mn\1\0\0\1\0\0\0\0\0\0\6master\5mesos\0\0\1\0\1"
-    ask = f"exec 3<>/dev/udp/{split_network(cluster.names).resolver}/53 && printf '{query}' >&3 && head -c 4 <&3"
-    return f"timeout 5 bash -c {sh(ask)} 2>/dev/null | od -An -tx1 | grep -q '6d 6e 85 80'"
+    send_query = f"exec 3<>/dev/udp/{split_network(cluster.names).resolver}/53 && printf '{query}' >&3 && head -c 4 <&3"
+    return f"timeout 5 bash -c {sh(send_query)} 2>/dev/null | od -An -tx1 | grep -q '6d 6e 85 80'"
 
 
 @functools.cache
@@ -205,8 +206,12 @@ def _marathon_login(cluster: Cluster) -> str:
 
     The account is never Marathon's administrator. An inventory that would leave no other choice is rejected.
     """
-    has_logins = cluster.vault and logins.flags(cluster, Role.MARATHON)
-    return f"{NAMES}:{cluster.vault.derive_passwords(NAMES)[0]}" if cluster.vault and has_logins else ""
+    # The vault holds the generated secrets of a secured cluster. Marathon has the account only if it has a file of
+    # accounts (its flag `--logins`).
+    if not (cluster.vault and logins.flags(cluster, Role.MARATHON)):
+        return ""
+    password_in_use = cluster.vault.derive_passwords(NAMES)[0]
+    return f"{NAMES}:{password_in_use}"
 
 
 def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:

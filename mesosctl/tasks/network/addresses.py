@@ -123,8 +123,8 @@ class AddressFinder:
         on_shared_network = [interface for interface in interfaces if self._has_peer(host, interface)]
 
         addresses = [interface.ip for interface in on_shared_network or interfaces]
-        of_family = [address for address in addresses if (":" in address) == self._uses_ipv6]
-        return sorted(of_family or addresses, key=lambda address: address != network.login_address)
+        of_cluster_ip_version = [address for address in addresses if (":" in address) == self._uses_ipv6]
+        return sorted(of_cluster_ip_version or addresses, key=lambda address: address != network.login_address)
 
     def _must_use_entry(self, host: Host, facts: Facts) -> bool:
         """Return whether the entry is an IP address that has to be used as it is."""
@@ -133,9 +133,11 @@ class AddressFinder:
         if is_loopback(host.entry):
             return self._is_single_host
 
-        own = facts.network.addresses
-        may_be_own = not own or host.entry in own
-        # With `ssh.address` the login goes elsewhere, so the entry can only be meant for the other hosts.
+        interface_addresses = facts.network.addresses
+        may_be_own = (
+            not interface_addresses or host.entry in interface_addresses
+        )  # a host without the program `ip` reports no addresses
+        # With `ssh.address`, mesosctl logs in at another address, so the entry can only be meant for the other hosts.
         if may_be_own or host.ssh.address:
             return True
 
@@ -157,8 +159,10 @@ class AddressFinder:
         # Debian resolves a host's own name to 127.0.1.1, so the host's own lookup counts only if no other host has an
         # answer.
         resolved = self._merge_peer_lookups(host) or facts.network.lookups.get(host.entry, ())
-        own = facts.network.addresses
-        matches = [ip for ip in resolved if not is_loopback(ip) and (ip in own or not own)]
+        interface_addresses = facts.network.addresses
+        matches = [
+            ip for ip in resolved if not is_loopback(ip) and (ip in interface_addresses or not interface_addresses)
+        ]
         if not matches:
             return None
 
@@ -171,7 +175,8 @@ class AddressFinder:
     def _keep_current_address(self, host: Host, facts: Facts) -> ClusterAddress | None:
         """Return the address that the host already uses. A new network card or a DNS outage must not move a host."""
         usable = {ip for ip in facts.network.addresses if not is_loopback(ip)}
-        in_use = {host.ip} & usable or own_addresses(facts) & usable
+        # Prefer the address that is known so far to those with which the host was installed.
+        in_use = ({host.ip} & usable) or (own_addresses(facts) & usable)
         if len(in_use) != 1:
             return None
         return ClusterAddress(entry=host.entry, ip=in_use.pop(), kind=self._choose_kind(host, facts))
@@ -203,8 +208,8 @@ class AddressFinder:
         A `FOUND` address is written into /etc/hosts, where it would outlive a change in DNS. So a name that DNS has
         resolved to this host before stays `RESOLVED`.
         """
-        was_own = not is_loopback(host.ip) and host.ip in (*facts.network.addresses, *own_addresses(facts))
-        return AddressKind.RESOLVED if was_own and is_in_dns(host) else AddressKind.FOUND
+        had_this_ip = not is_loopback(host.ip) and host.ip in (*facts.network.addresses, *own_addresses(facts))
+        return AddressKind.RESOLVED if had_this_ip and is_in_dns(host) else AddressKind.FOUND
 
     # Hosts that an earlier release has configured by name
 
@@ -277,10 +282,10 @@ class AddressFinder:
         """
         # Two entries may lead to the same machine, which must be counted only once.
         machines = {facts.network.machine or name: facts for name, facts in self._facts.items()}
-        holders = Counter(ip for facts in machines.values() for ip in set(facts.network.addresses))
+        machine_counts = Counter(ip for facts in machines.values() for ip in set(facts.network.addresses))
 
         def is_usable(interface: Interface) -> bool:
-            return interface.faces_outward and holders[interface.ip] <= 1
+            return interface.faces_outward and machine_counts[interface.ip] <= 1
 
         return {name: list(filter(is_usable, facts.network.interfaces)) for name, facts in self._facts.items()}
 

@@ -30,7 +30,7 @@ class Routes(NamedTuple):
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the systemd service that adds the routes, or remove it if there are no lost hosts any more."""
     if cluster.lost_hosts and facts.init == "systemd":
-        content = render(UNIT[1:], Routes(cluster.name, cluster.lost_hosts))
+        content = render(UNIT, Routes(cluster.name, cluster.lost_hosts))
         return [File(path=UNIT, content=content, notify=(SERVICE,)), Service(name=SERVICE)]
     if SERVICE in facts.enabled:
         return [ServiceRemoved(name=SERVICE, manager=facts.init), FileReverted(path=UNIT)]

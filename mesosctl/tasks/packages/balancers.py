@@ -37,7 +37,10 @@ _MASKED = "[ -L /run/systemd/system/unbound.service ]"
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the packages for all roles of a new host. For any other host, `packages_for_role` returns them."""
-    return _install_packages(cluster, set(filter(host.has, Role)), facts) if _should_install_early(facts) else []
+    if not _should_install_early(facts):
+        return []
+    roles = set(filter(host.has, Role))
+    return _install_packages(cluster, roles, facts)
 
 
 def packages_for_role(cluster: Cluster, role: Role, facts: Facts) -> list[Resource]:
@@ -62,9 +65,9 @@ def _should_install_early(facts: Facts) -> bool:
 def _install_packages(cluster: Cluster, roles: Collection[Role], facts: Facts) -> list[Resource]:
     if not facts.package_manager or not (Role.NAMES in roles or Role.INGRESS in roles):
         return []
-    resolver = _install_unbound(cluster, facts) if Role.NAMES in roles else []
-    for_acme = acme_packages(cluster) if Role.INGRESS in roles else ()
-    return [*resolver, *_install_haproxy(cluster, facts, *for_acme)]
+    unbound = _install_unbound(cluster, facts) if Role.NAMES in roles else []
+    acme_client = acme_packages(cluster) if Role.INGRESS in roles else ()
+    return [*unbound, *_install_haproxy(cluster, facts, *acme_client)]
 
 
 def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:

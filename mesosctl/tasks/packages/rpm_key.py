@@ -21,5 +21,5 @@ def renew_signing_key(cluster: Cluster, name: str, *, address: str) -> Command:
     """
     exports = "".join(f"export {variable}={sh(value)}\n" for variable, value in list_package_manager_variables(cluster))
     functions = without_comments(importlib.resources.files(__package__).joinpath("rpm_key.sh").read_text())
-    head = f"{exports}address={sh(address)}\n{functions}"
-    return Command(name=name, check=f'({head}[ -z "$(outdated)" ])', apply=f"({head}renew)")
+    preamble = f"{exports}address={sh(address)}\n{functions}"
+    return Command(name=name, check=f'({preamble}[ -z "$(outdated)" ])', apply=f"({preamble}renew)")

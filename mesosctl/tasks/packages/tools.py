@@ -81,9 +81,11 @@ def _is_needed(cluster: Cluster, tool: Tool) -> bool:
         return not (tool.only_inspects and cluster.bundle)
 
     # A decompressor is needed only if a tarball somewhere in the inventory has its suffix.
-    mesos = cluster.distribution.file if isinstance(cluster.distribution, MesosTarball) else None
-    settings = [getattr(section, key) for section in cluster.own.values() for key in section.__dataclass_fields__]
+    mesos_tarball = cluster.distribution.file if isinstance(cluster.distribution, MesosTarball) else None
+    # `cluster.own` holds the inventory's sections for further components, such as `monitoring`. Any of their values may
+    # be a tarball.
+    section_values = [getattr(section, key) for section in cluster.own.values() for key in section.__dataclass_fields__]
     return any(
         isinstance(source, Tarball) and source.location.endswith(tool.suffix)
-        for source in (cluster.zookeeper.tarball, mesos, *settings)
+        for source in (cluster.zookeeper.tarball, mesos_tarball, *section_values)
     )

@@ -41,7 +41,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         desired.append(
             File(path=CONTAINERS, content=_render_container_variables(cluster), mode="0600", reread_by=(SERVICE,))
         )
-    elif CONTAINERS in facts.ownership.paths:
+    elif CONTAINERS in facts.ownership.paths:  # mesosctl has written the file earlier
         desired.append(FileReverted(path=CONTAINERS))
 
     if host.has(Role.AGENT) and SERVICE in facts.enabled:

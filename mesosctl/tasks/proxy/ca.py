@@ -26,15 +26,15 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return []
 
     anchors = {_anchor_name(pem): pem for pem in cluster.proxy.authorities}
-    head = f"names={quote(' '.join(anchors))}\n{_read_shell_functions()}"
+    preamble = f"names={quote(' '.join(anchors))}\n{_read_shell_functions()}"
     write_anchors = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
 
     # `is_as_declared`, `anchor` and `update_store` are functions of ca.sh. They make the store hold exactly the anchors
     # in `$names`. `$S` is mesosctl's state directory on the host.
     command = FileCommand(
         name="the proxy's certificate authority" if anchors else "removal of the proxy's certificate authority",
-        check=f"{head}is_as_declared",
-        apply=f"{head}{write_anchors}update_store",
+        check=f"{preamble}is_as_declared",
+        apply=f"{preamble}{write_anchors}update_store",
         revert=f"names=\n{_read_shell_functions()}update_store",
         revert_if='[ -e "$S/proxy-ca" ]',
         notify=_list_services_to_notify(cluster, host, facts),

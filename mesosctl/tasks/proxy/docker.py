@@ -88,17 +88,17 @@ def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) 
     """
     if not isinstance(file, File | Block) or not file.content:
         return [file]
-    present = facts.proxy_files.docker.get(file.path, "")
-    if not docker_nodes.differs_only_in_nodes(cluster, present, file.content):
+    current_text = facts.proxy_files.docker.get(file.path, "")
+    if not docker_nodes.differs_only_in_nodes(cluster, current_text, file.content):
         return [file]
 
     desired: list[Resource] = [replace(file, notify=(), postponed=file.notify)]
 
-    drop_in_changes = isinstance(file, File) and present != file.content
+    drop_in_changes = isinstance(file, File) and current_text != file.content
     if drop_in_changes:
         desired.append(docker_nodes.reload_systemd(facts.docker_engine.service))
 
-    nodes_change = docker_nodes.parse_no_proxy(present) != docker_nodes.parse_no_proxy(file.content)
+    nodes_change = docker_nodes.parse_no_proxy(current_text) != docker_nodes.parse_no_proxy(file.content)
     if nodes_change and facts.docker_engine.running:
         desired.append(docker_nodes.make_postponement_note())
     return desired

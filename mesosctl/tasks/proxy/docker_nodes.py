@@ -38,8 +38,10 @@ def differs_only_in_nodes(cluster: Cluster, present: str, desired: str) -> bool:
         return False
 
     entries = parse_no_proxy(present)
-    if count := _COUNT.search(present):
-        return tuple(entries[: -int(count[1])]) == no_proxy.list_declared(cluster)
+    if comment := _COUNT.search(present):
+        node_count = int(comment[1])
+        entries_before_nodes = tuple(entries[:-node_count])
+        return entries_before_nodes == no_proxy.list_declared(cluster)
     return may_add_only_nodes(cluster, entries)  # releases up to 0.5 wrote no comment
 
 
@@ -49,8 +51,9 @@ def may_add_only_nodes(cluster: Cluster, entries: Sequence[str]) -> bool:
     Any name or address could have been a node when the list was written, but a network could not.
     """
     declared = no_proxy.list_declared(cluster)
-    has_further_networks = any("/" in entry for entry in entries[len(declared) :])
-    return cluster.proxy.no_proxy.nodes and tuple(entries[: len(declared)]) == declared and not has_further_networks
+    leading_entries, further_entries = tuple(entries[: len(declared)]), entries[len(declared) :]
+    has_further_networks = any("/" in entry for entry in further_entries)
+    return cluster.proxy.no_proxy.nodes and leading_entries == declared and not has_further_networks
 
 
 def make_postponement_note() -> Resource:

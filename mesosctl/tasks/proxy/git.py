@@ -48,8 +48,8 @@ def _build_gitconfig_block(cluster: Cluster) -> Block:
     if not url or not proxy.tools.git:
         return Block(path=GITCONFIG, name="proxy", content="")
 
-    direct = tuple(dict.fromkeys([*no_proxy.list_exact_hosts(cluster), *proxy.no_proxy.domains]))
-    content = render(GITCONFIG, address=proxy_url.with_login(proxy, url), gitproxy=GITPROXY, direct=direct)
+    bypassing_proxy = tuple(dict.fromkeys([*no_proxy.list_exact_hosts(cluster), *proxy.no_proxy.domains]))
+    content = render(GITCONFIG, address=proxy_url.with_login(proxy, url), gitproxy=GITPROXY, direct=bypassing_proxy)
     return Block(path=GITCONFIG, name="proxy", content=content)
 
 

@@ -62,4 +62,6 @@ def _matches_rule(rule: str, host: str, port: int) -> bool:
         return _parse_ip_address(rule) == address
 
     rule = rule.removeprefix("*") if rule.startswith("*.") else rule
-    return host.endswith(rule) if rule.startswith(".") else host == rule or host.endswith(f".{rule}")
+    if rule.startswith("."):  # only subdomains match
+        return host.endswith(rule)
+    return host == rule or host.endswith(f".{rule}")

@@ -55,14 +55,14 @@ def merge(existing: str, proxies: str) -> str:
     except UnicodeEncodeError:
         raise InvalidSettings("the file is not UTF-8") from None
 
-    places = _locate_elements(data)
+    positions = _locate_elements(data)
     text = f"\n{proxies}".encode()
-    if places.proxies:
-        edits = [(start, end, b"") for start, end in places.ours]
-        edits.append(_insert_after_start_tag(data, places.proxies, text, b"\n  </proxies>"))
-    elif places.root:
+    if positions.proxies:
+        edits = [(start, end, b"") for start, end in positions.ours]
+        edits.append(_insert_after_start_tag(data, positions.proxies, text, b"\n  </proxies>"))
+    elif positions.root:
         block = b"\n  <proxies>" + text + b"\n  </proxies>"
-        edits = [_insert_after_start_tag(data, places.root, block, b"\n</settings>")]
+        edits = [_insert_after_start_tag(data, positions.root, block, b"\n</settings>")]
     else:
         raise InvalidSettings("the document element is not <settings>")
 
@@ -101,35 +101,35 @@ def _locate_elements(data: bytes) -> _Positions:
 
     Raise InvalidSettings if the file is malformed.
     """
-    places = _Positions()
-    stack: list[str] = []
-    starts: list[int] = []
+    positions = _Positions()
+    open_elements: list[str] = []
+    start_offsets: list[int] = []
     id_parts: list[str] = []
     # The text was decoded as UTF-8, whatever its XML declaration says.
     parser = expat.ParserCreate("utf-8")
 
     def on_start_tag(name: str, attributes: dict[str, str]) -> None:
         at = parser.CurrentByteIndex
-        stack.append(name)
-        starts.append(at)
-        if stack == ["settings"]:
-            places.root = _scan_start_tag(data, at)
-        elif stack == ["settings", "proxies"] and places.proxies is None:
-            places.proxies = _scan_start_tag(data, at)
-        elif stack == ["settings", "proxies", "proxy"]:
+        open_elements.append(name)
+        start_offsets.append(at)
+        if open_elements == ["settings"]:
+            positions.root = _scan_start_tag(data, at)
+        elif open_elements == ["settings", "proxies"] and positions.proxies is None:
+            positions.proxies = _scan_start_tag(data, at)
+        elif open_elements == ["settings", "proxies", "proxy"]:
             id_parts.clear()
 
     def on_text(characters: str) -> None:
-        if stack == ["settings", "proxies", "proxy", "id"]:
+        if open_elements == ["settings", "proxies", "proxy", "id"]:
             id_parts.append(characters)
 
     def on_end_tag(name: str) -> None:
-        start = starts.pop()
-        if stack == ["settings", "proxies", "proxy"] and "".join(id_parts).strip() in IDS:
-            close = data.index(b">", parser.CurrentByteIndex) + 1
-            blank = len(data[:start]) - len(data[:start].rstrip())
-            places.ours.append((start - blank, close))
-        stack.pop()
+        start = start_offsets.pop()
+        if open_elements == ["settings", "proxies", "proxy"] and "".join(id_parts).strip() in IDS:
+            end = data.index(b">", parser.CurrentByteIndex) + 1
+            whitespace_length = len(data[:start]) - len(data[:start].rstrip())
+            positions.ours.append((start - whitespace_length, end))
+        open_elements.pop()
 
     parser.StartElementHandler = on_start_tag
     parser.CharacterDataHandler = on_text
@@ -138,16 +138,17 @@ def _locate_elements(data: bytes) -> _Positions:
         parser.Parse(data, True)
     except expat.ExpatError as error:
         raise InvalidSettings(f"not well-formed XML: {error}") from None
-    return places
+    return positions
 
 
 def _scan_start_tag(data: bytes, start: int) -> _Tag:
     """Return the start tag that begins at the offset `start`. A `>` inside a quoted attribute does not end it."""
-    quote, at = 0, start
+    quote = 0  # the byte that has opened the current attribute value, or 0 outside of one
+    at = start
     while quote or data[at] != ord(">"):
         if quote:
             quote = 0 if data[at] == quote else quote
         elif data[at] in b"\"'":
             quote = data[at]
         at += 1
-    return _Tag(start, at + 1, data[at - 1] == ord("/"))
+    return _Tag(start=start, end=at + 1, empty=data[at - 1] == ord("/"))
