@@ -1,10 +1,11 @@
 """Decides the order in which hosts restart a service, so that the cluster stays available.
 
-`stage.py` first makes a dry run on all hosts, and then acts on the decisions of the pure functions here.
+`stage.py` first makes a dry run on all hosts, and then acts on the decisions of the pure functions here. Each host that
+runs the service is a "member".
 
-A service that needs a quorum (ZooKeeper, the masters) has "members". If fewer than a majority of them are serving,
-there is nothing to lose, and all start together. Otherwise the members that are not serving start first. The others
-then restart one at a time, with the leader last, and each only while enough others are serving.
+Some services need a quorum (ZooKeeper, the masters). If fewer than a majority of their members are serving, there is
+nothing to lose, and all start together. Otherwise the members that are not serving start first. The others then restart
+one at a time, with the leader last, and each only while enough others are serving.
 
 Any other service restarts on one host first (the canary), and then on a tenth of the other hosts at a time. The first
 host whose service does not come up ends the sequence, so that a bad configuration takes down as few hosts as possible.
@@ -35,16 +36,21 @@ class RollingMember:
     obstacle: str = ""
     """Why the restart would do harm, or "" if it would not."""
     ends_tasks: bool = False
-    """Whether the restart stops the tasks that run on the host."""
+    """Whether the restart stops the Mesos tasks that run on the host."""
 
 
 def select_restart_resources(resources: Sequence[Resource]) -> list[Resource]:
-    """Return the resources that the dry run needs: the services, and whatever causes or prevents their restart."""
+    """Return the resources that the dry run needs: the services, and whatever causes or prevents their restart.
+
+    A resource (a piece of desired state, such as a file) causes a restart if its `notify` lists a service. An
+    `Obstacle` is a check that forbids the restart if it fails.
+    """
     return [resource for resource in resources if resource.notify or isinstance(resource, Service | Obstacle)]
 
 
 def read_member_state(dry_run: ResultReader) -> RollingMember:
     """Return the state of a host's service from the results of its dry run."""
+    # In a dry run, PENDING means that a resource would change, or that an obstacle's check has failed.
     restarts = any(
         result.status is Status.PENDING and Action.RESTART in result.actions for result in dry_run.results.values()
     )
@@ -108,7 +114,7 @@ def make_unsafe_restart_failure(obstacle: str) -> HostFailure:
 
 
 def make_held_back_failure(failed: str) -> HostFailure:
-    """Return the failure of a host that is not restarted, because the service did not come up on the host `failed`."""
+    """Return the failure of a host that is not restarted, because the service did not come up on the host `culprit`."""
     return HostFailure(
         cause="held-back",
         message=f"not restarted: {failed} did not start with the new configuration; this host keeps the old one",
@@ -118,9 +124,7 @@ def make_held_back_failure(failed: str) -> HostFailure:
 
 
 def make_tasks_spared_failure(failed: str) -> HostFailure:
-    """Return the failure of a host whose restart would stop tasks, and is skipped because the host `failed` has
-    failed.
-    """
+    """Return the failure of a host that keeps its tasks and is not restarted, because the host `culprit` has failed."""
     return HostFailure(
         cause="held-back",
         message=f"not restarted, because {failed} failed; this host keeps its tasks and the old configuration",

@@ -18,6 +18,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.resources.program import assemble
 
 TELL = """tell() { printf '%s %s %s\\n' "$n" "$1" "$2"; }\n"""
+"""The definition of the shell function `tell`. `assemble` sets the variable `n` to the nonce."""
 
 Kind = TypeVar("Kind", bound=PrintedValues)
 
@@ -39,9 +40,10 @@ def run_query(
     execute: Callable[[str, Callable[[str], None]], object],
     answer_of: Callable[[str], Kind],
 ) -> Kind:
-    """Run the pieces of shell code in `steps` as one program on a host, and return the values that it printed.
+    """Run the pieces of shell code in `scripts` as one program on a host, and return the values that it printed.
 
-    `answer_of` creates the collector of those values for a nonce. Raises TransportError if the output is incomplete.
+    `execute` runs a program there, and passes each line of output to a callback. `make_collector` gets the nonce, and
+    returns the object that collects the values. Raises TransportError if the output is incomplete.
     """
     nonce = secrets.token_hex(8)
     answer = answer_of(nonce)

@@ -1,6 +1,7 @@
 """Applies one stage to the hosts of a run, in an order that keeps the cluster available.
 
-A stage is a group of resources (files, packages, services) that all hosts must have before the next stage begins.
+A stage is a group of resources (files, packages, services) that all hosts must have before the next stage begins. The
+run holds the connections to the hosts, and the report. A host that fails is dropped from it; the others are "alive".
 
 - By default, all hosts go at once.
 - With a canary, one host restarts first. The others follow in batches, and are not restarted if it does not come up.
@@ -34,6 +35,7 @@ class StageRun:
     resources: Mapping[str, Sequence[Resource]]
     """Each host's resources by its name, in the order in which they are applied."""
     mode: Mode
+    """Whether the hosts are changed (`write`) or only checked, and whether the resources are undone (`revert`)."""
     is_last: bool
     """Whether the run ends with this stage, so that the same round trip can release the hosts' locks."""
 
@@ -43,6 +45,7 @@ class StageRun:
         Hosts with the `quorum_role` are members of one voting service, and restart one at a time. So do those with the
         `rolling_role`, which need no majority. With `canary` one host restarts before the others.
         """
+        # Split the stage in two if it has shared services, so that they restart last.
         shared = self._select_resources(shared=True)
         if shared.resources and (self.mode.write or self.mode.revert):
             own = replace(self._select_resources(shared=False), is_last=False)
@@ -64,7 +67,7 @@ class StageRun:
 
     def _restart_shared_services(self) -> None:
         """Restart the shared services in batches. In a dry run, check all hosts at once."""
-        # Undoing a setting restarts the service that reads it, just as making the setting does.
+        # They restart even when the stage is undone, because undoing a setting needs a restart just as making it does.
         forwards = replace(self, mode=replace(self.mode, revert=False))
         if self.mode.write:
             forwards._apply_in_batches(self._list_hosts())
@@ -79,6 +82,7 @@ class StageRun:
             with login_proof.guard_ssh_login(self.run, host, self.name, resources if self.mode.write else ()):
                 self.run.apply(host, self.name, resources, self.mode, unlock=self.is_last)
 
+        # If libraries may be upgraded, one host of each kind goes in a first wave, and the similar hosts in a second.
         waves = login_proof.split_into_waves(self.run, hosts, self.resources) if self.mode.write else [hosts]
         for wave in waves:
             self.run.on_hosts(self.name, wave, apply_to)
@@ -114,8 +118,9 @@ class StageRun:
             failed_host = self._find_failed_restart(names, members)
 
     def _apply_and_await_apps(self, host: Host) -> None:
-        """Apply a restart that stops the host's tasks, and wait for their apps. The host fails if they do not
-        recover.
+        """Apply a restart that stops the host's tasks, and wait until their apps have recovered.
+
+        The host fails if the apps do not recover. `run.watch_apps` does the waiting, and is None if no app needs it.
         """
         if not self.run.watch_apps:
             self._apply_at_once([host])
@@ -133,6 +138,8 @@ class StageRun:
         together, one_by_one = rolling.plan_restart_order(members, majority(member_count) if needs_quorum else 0)
         together = [name for name in together if name in hosts_by_name]
         self._apply_at_once([hosts_by_name[name] for name in together])
+
+        # Each of them now serves unless it has failed. For the quorum it does not matter whether it leads or follows.
         for name in together:
             members[name] = replace(members[name], mode="follower" if self.run.is_alive(name) else "")
         failed_host = self._find_failed_restart(together, members)
@@ -153,12 +160,13 @@ class StageRun:
     def _ask_members(self, hosts: Sequence[Host]) -> dict[str, rolling.RollingMember]:
         """Return the state of each host's service and whether it would restart, in the order of the hosts.
 
-        This takes a dry run, whose results are not reported.
+        The states come from a dry run, whose results are not reported.
         """
         members: dict[str, rolling.RollingMember] = {}
 
         def ask(host: Host) -> None:
-            self.run.stage_report(host, self.name)  # so that a failure is reported in this stage
+            # Begin the host's report for this stage, so that a failure is listed under it.
+            self.run.stage_report(host, self.name)
             resources = rolling.select_restart_resources(self.resources[host.name])
             members[host.name] = rolling.read_member_state(self.run.dry_run(host, resources, only_restarts=True))
 
@@ -168,8 +176,9 @@ class StageRun:
     def _ask_members_outside_run(self, role: Role) -> dict[str, rolling.RollingMember]:
         """Return the state of the service's members that this run does not include, because they count for the quorum.
 
-        A member that cannot be reached is left out, and so counts as not serving.
+        A member that cannot be reached is missing from the result, and so counts as not serving.
         """
+        # Find the service that has a `member` command, which prints whether the host leads or follows.
         resources = [item for host_resources in self.resources.values() for item in host_resources]
         service = next((item for item in resources if isinstance(item, Service) and item.member), None)
         if not service:

@@ -1,7 +1,8 @@
-"""Defines `Step`, the unit of work that operations pass to the engine.
+"""Defines `Step`, the unit of work that a command passes to the engine, which applies it to the hosts.
 
-A stage is a group of components that must be in place on all hosts before the next stage begins. A step adds the
-function that computes a host's resources (its desired files, packages and services) for that stage.
+A stage is a group of components (such as ZooKeeper or Docker) that must be in place on all hosts before the next stage
+begins. A step adds the function that computes a host's resources (its desired files, packages and services) for that
+stage.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Defines `Facts`: what a host reports about itself before mesosctl plans any change to it.
 
 `mesosctl.engine.gather` runs the shell scripts of this package on each host, and the Python modules next to them parse
-the output. The components, which decide what a host must have installed, get the result and never query a host
-themselves.
+the output. The code in `mesosctl.tasks` decides from the result what a host must have installed, and never queries a
+host itself.
 """
 
 from __future__ import annotations
@@ -87,19 +87,19 @@ class Facts:
     mounts: Mapping[str, Mount] = field(default_factory=dict)
     """The file systems of the directories that mesosctl and the services write to, by directory."""
     sudo_logs_input: bool = False
-    """Whether sudo logs the input that the login sends to root's programs."""
+    """Whether sudo logs the standard input of the commands that it runs for the SSH user."""
     clock: float = 0.0
-    """The least number of seconds by which the host's clock is ahead of the control machine's."""
+    """The host's clock is at least this many seconds ahead of the clock of the machine that runs mesosctl."""
     clock_uncertainty: float = 0.0
     """The seconds by which the clock may be further ahead. This is the time that the host took to answer."""
     load_per_cpu: float = 0.0
-    """The load average of the last minute, divided by the number of processors. Only the preflight check gathers it."""
+    """The load average of the last minute, divided by the number of processors. Only `mesosctl check` gathers it."""
     time_synchronised: bool | None = None
     """None if unknown."""
     pythons: tuple[tuple[str, str], ...] = ()
     """The real path and the version of each Python 3 on PATH. The one named exactly `python3` comes first."""
     offered_python: str = ""
-    """The Python package in the run's offline bundle, if the operating system has several to choose from."""
+    """The Python package to install from an offline bundle, if the operating system has several to choose from."""
     missing_programs: frozenset[str] = frozenset()
     """The programs in `tasks.packages.tools.PROGRAMS` that are not installed."""
     needrestart: bool = False
@@ -116,7 +116,7 @@ class Facts:
     memory_cgroup: bool = True
     """False if the cgroup controller for memory is missing or read-only."""
     clusterd: bool = False
-    """Whether the package of Clusterd is installed."""
+    """Whether the package of Clusterd, a fork of Apache Mesos, is installed."""
     homes: Mapping[str, str] = field(default_factory=dict)
     """Home directories by user name."""
     groups: Mapping[str, str] = field(default_factory=dict)
@@ -141,8 +141,9 @@ class Facts:
     time_service: str = ""
     """The unit of the time service and its state, e.g. `chronyd active`, "" if none is installed."""
     certificates: tuple[Expiry, ...] = ()
+    """The expiry times of the certificates that mesosctl has installed on the host."""
     replaced_python: str = ""
-    """The interpreter of the installed runtime, if it no longer works."""
+    """The Python interpreter of mesosctl's own Mesos, if that is installed and the interpreter no longer works."""
     cloud_init_hosts: bool = False
     """Whether cloud-init rewrites /etc/hosts at every boot."""
     container: bool = False
@@ -154,9 +155,9 @@ class Facts:
     docker_unit_files: tuple[str, ...] = ()
     """/etc/sysconfig/docker, if docker.service reads that file and it sets a proxy."""
     files: Mapping[str, str] = field(default_factory=dict)
-    """The current content of the files into which a component merges its settings, such as Maven's settings.xml."""
+    """The current content of the files into which mesosctl merges its settings, such as Maven's settings.xml."""
     installed_packages: frozenset[str] = frozenset()
-    """Names of OS packages that are known to be installed. Empty until mesosctl has enabled a service there."""
+    """Names of OS packages that are known to be installed. Empty until mesosctl has enabled a service on the host."""
     uploads: frozenset[str] = frozenset()
     """SHA-256 of the archives that are on the host already."""
     releases: frozenset[tuple[str, str]] = frozenset()
@@ -184,14 +185,18 @@ class Facts:
     occupants: tuple[Occupant, ...] = ()
     """The files, directories and listeners of other programs that are in the way of `bootstrap`."""
     proxy: ProxyFacts = field(default_factory=ProxyFacts)
+    """The results of test requests through the inventory's HTTP proxy."""
     root_login: RootLogin = field(default_factory=RootLogin)
     proxy_files: ProxyFiles = field(default_factory=ProxyFiles)
+    """The proxy settings that are in the host's files now."""
     ssh: SshFacts = field(default_factory=SshFacts)
     packages: PackageFacts = field(default_factory=PackageFacts)
     zookeeper: ZooKeeperFacts = field(default_factory=ZooKeeperFacts)
     mesos: MesosFacts = field(default_factory=MesosFacts)
     identity: IdentityFacts = field(default_factory=IdentityFacts)
+    """Which cluster the host belongs to."""
     record: RecordFacts = field(default_factory=RecordFacts)
+    """The host's copies of the cluster's member list, passwords and certificates."""
 
     @property
     def python(self) -> str:

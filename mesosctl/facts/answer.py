@@ -1,7 +1,7 @@
 """Collects the values that a read-only shell program prints on a host, for example to report facts.
 
 The program prints lines of the form `NONCE KEY VALUE`, and finally the key `end`. The nonce is a random word that sets
-these lines apart from anything else that the login prints.
+these lines apart from any other output, such as a login banner.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ class PrintedValues:
         """Whether the program ran to its end."""
 
     def add_line(self, line: str) -> None:
-        """Record one line of the program's output. A line without the nonce comes from the login, and is ignored."""
+        """Record one line of the program's output. A line without the nonce is ignored."""
         if not line.startswith(self._prefix):
             return
         key, _, value = line[len(self._prefix) :].partition(" ")

@@ -22,7 +22,7 @@ class DiskFacts:
     is_mounted: bool = False
     """Whether the directory is a mount point."""
     foreign: tuple[str, ...] = ()
-    """The first few entries on a disk of the type `mount`, if the host's agent has not used that disk before."""
+    """The names of the first few files on a disk of the type `mount`, if the agent has not used that disk before."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:

@@ -26,8 +26,9 @@ class AptSource(NamedTuple):
 
 @frozen(kw_only=True)
 class DockerFacts:
-    """The facts about a host's Docker engine. If none is installed, `path` is "", and the fields about it mean
-    nothing.
+    """The facts about a host's Docker engine.
+
+    If no engine is installed, `path` is "", and the fields that describe the engine are meaningless.
     """
 
     path: str = ""
@@ -50,30 +51,31 @@ class DockerFacts:
     live_restore: bool | None = None
     """Whether containers survive a restart of the daemon. None if the daemon does not respond."""
     has_own_live_restore: bool = False
-    """Whether mesosctl has written live-restore into daemon.json permanently."""
+    """Whether mesosctl has turned on live-restore in daemon.json for good, and not just for one restart."""
     swarm: bool = False
     """Whether the daemon is a member of a swarm, which rules out live-restore."""
     config: str = "/etc/docker/daemon.json"
     """The daemon's configuration file, which need not exist."""
     settings: str | None = None
-    """The content of that file, or None if it does not exist.
+    """The content of the `config` file, or None if it does not exist.
 
-    It is also None if mesosctl does not need it, because live-restore is already on and it manages no mirrors.
+    It is also None if mesosctl has no reason to edit the file: live-restore is already on, and mesosctl manages no
+    registry mirrors.
     """
     own_mirrors: tuple[str, ...] | None = None
-    """The registry mirrors that mesosctl has added to that file; None if it has no record of any."""
+    """The registry mirrors that mesosctl has added to the `config` file; None if it has no record of any."""
     has_mirror_flag: bool = False
     """Whether the daemon has `--registry-mirror` on its command line."""
     containers: tuple[str, ...] = ()
     """The running containers, by the id of their Mesos task or by name; empty if live-restore is already on."""
     sources: tuple[AptSource, ...] = ()
-    """Package sources of Docker's repository, except mesosctl's own."""
+    """The apt sources that point to Docker's repository, except the one that mesosctl has written."""
     uses_centos_8_folder: bool = False
     """Whether the host's docker-ce.repo points to the folder linux/centos/8 of Docker's repository."""
     separate_client: bool = False
     """Whether the distribution ships the client in the package docker-cli, and not in docker.io.
 
-    This cannot be detected on a host without package lists.
+    This cannot be detected on a host that has not downloaded apt's package lists.
     """
     podman: bool = False
     """Whether no engine is installed, and `docker` is a command of Podman."""
@@ -98,6 +100,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 def read(answer: PrintedValues) -> DockerFacts:
     """Parse the output of `facts/docker.sh`."""
     package, _, package_version = answer.first("docker_package").partition(" ")
+    # The padding leaves these values empty if the daemon did not respond.
     live_restore, swarm, version = [*answer.first("docker_info").split(), "", "", ""][:3]
     settings = answer.all("docker_settings")
     defaults = DockerFacts()

@@ -17,19 +17,23 @@ class Extra(Enum):
     """A group of facts that are gathered together. Each value lists the group's fields in `Facts`."""
 
     OCCUPANTS = ("occupants",)
+    """The files, directories and listening processes of other programs that are in mesosctl's way."""
     PACKAGES = ("packages",)
+    """Which other packages would be removed or upgraded by installing the missing ones."""
     PREFLIGHT = (
         *("listeners", "names", "port_probes", "cloud_init_hosts", "cgroup", "memory_cgroup", "clusterd"),
         "root_login",
     )
+    """The facts of the preflight check (`mesosctl check`) that can also explain a fault of a running cluster."""
     PREREQUISITES = (
         *("cpus", "memory_mb", "disk_free_mb", "mounts", "container", "hardening", "java", "docker", "sources"),
         *("unoffered_packages", "time_synchronised", "time_service", "sudo_logs_input", "certificates", "lock"),
     )
-    """The other facts of the preflight check. Unlike those in PREFLIGHT, they explain no fault of a running cluster."""
+    """The remaining facts of the preflight check, which only show whether a host is fit for an installation."""
 
     def is_in(self, facts: Facts) -> bool:
         """Return whether this group has been gathered in `facts`."""
+        # A group is gathered as a whole, so its first field stands for all.
         return not isinstance(getattr(facts, self.value[0]), NotGathered)
 
 

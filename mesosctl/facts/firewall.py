@@ -45,15 +45,15 @@ class Zone(NamedTuple):
     sources: tuple[str, ...]
     services: tuple[str, ...] = ()
     ports: tuple[str, ...] = ()
-    """The ports that are open to everybody in the zone, as the services are: `9090/tcp`, `5000-5100/udp`."""
+    """The ports that are open to everybody in the zone, such as `9090/tcp` or `5000-5100/udp`."""
 
 
 @frozen(kw_only=True)
 class FirewallFacts:
     """The state of a host's firewalls.
 
-    `added` is always collected. The other fields are collected only if mesosctl manages the firewall, and in the
-    preflight check.
+    `added` is always collected. The other fields are collected only if mesosctl manages the firewall, or for `mesosctl
+    check`.
     """
 
     added: tuple[FirewallRule, ...] = ()
@@ -61,14 +61,15 @@ class FirewallFacts:
     present: frozenset[FirewallRule] = frozenset()
     """All rules in the active firewalls that can be expressed as a `FirewallRule`, whoever has added them."""
     denied: frozenset[FirewallRule] = frozenset()
-    """The rules in `present` for which ufw denies or rejects connections. Adding one would replace the operator's
-    rule.
+    """The rules in `present` for which ufw denies or rejects connections, instead of admitting them.
+
+    If mesosctl added a rule for the same ports and source, ufw would replace the operator's rule with it.
     """
     zones: tuple[Zone, ...] = ()
     """Empty unless firewalld runs."""
     default_zone: str = "public"
     service_ports: tuple[tuple[str, str], ...] = ()
-    """Pairs of a zone's service and one of its TCP ports or ranges. Collected only in the preflight check."""
+    """Pairs of a zone's service and one of its TCP ports or ranges. Collected only for `mesosctl check`."""
     devices: Mapping[str, str] = field(default_factory=dict)
     """The network interface of each of the host's addresses."""
     firewalld_error: str = ""

@@ -16,12 +16,13 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class ClusterRecord:
-    """What mesosctl has stored on every host about the cluster that it belongs to."""
+    """What mesosctl has stored on every host about the cluster that it belongs to.
+
+    This is an excerpt of the full cluster record, which only the servers (ZooKeeper, masters and Marathon) keep.
+    """
 
     id: str = ""
-    """The id from the full cluster record, which the servers keep. It is "" if an earlier release wrote this host's
-    file.
-    """
+    """The cluster's id. It is "" if an earlier release of mesosctl wrote this host's excerpt."""
     name: str
     servers: tuple[str, ...]
     """The addresses of the ZooKeeper servers and masters."""
@@ -30,17 +31,17 @@ class ClusterRecord:
     zookeeper: ZooKeeperIds = ZooKeeperIds()
     """The ids of the current and the retired ZooKeeper servers. Only servers store them."""
     edition: int = 1
-    """The edition of the inventory's defaults that the cluster uses.
+    """Which edition (version) of the inventory's default values the cluster uses.
 
-    It is repeated from the full cluster record, because an Ansible role on an agent cannot see that, and an earlier
-    release may rewrite it.
+    The full record has it too. But an Ansible role on an agent cannot see the full record, and an earlier release of
+    mesosctl may rewrite that record.
     """
 
 
 @frozen(kw_only=True)
 class IdentityFacts:
     record: ClusterRecord | None = None
-    """None on a new host, and on one that an earlier release has set up without such a record."""
+    """None on a new host, and on a host that an earlier release of mesosctl has set up without such a record."""
     followed: tuple[str, ...] = ()
     """The addresses at which the host's agent and Marathon look for the leading master."""
     agents: tuple[str, ...] = ()

@@ -2,9 +2,10 @@
 
 Safety checks compare them with the inventory, to refuse changes that would lose tasks or data. `facts/mesos.sh`
 collects them. It finds the configuration through the services' start scripts, because the inventory may declare another
-prefix by now. `variables` supplies that script's input, and `read` parses its output.
+installation prefix by now. `variables` supplies that script's input, and `read` parses its output.
 
-"Bundled" means the Mesos-compatible runtime that comes with mesosctl, as opposed to Apache Mesos.
+A "runtime" is an implementation of Mesos: either `apache`, or `bundled`, the one that comes with mesosctl. "Declared"
+means set in the inventory.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ class Configured:
     runtime: str = ""
     """`bundled` or `apache`, "" if the program no longer exists."""
     started: bool = False
-    """For an agent, whether it has run. For the other services, whether they may have."""
+    """Whether the service has ever run. That is known for an agent; for the others, True means that it may have."""
     flags: Mapping[str, str] = field(default_factory=dict)
     """The flags in `MESOS_FLAGS` or `MARATHON_FLAGS` that are set, and the variables that turn TLS on."""
     zookeeper: tuple[str, ...] = ()
@@ -74,7 +75,7 @@ class LoginFacts:
     uses_own: bool = False
     """Whether the host's agent registers with a credential of its own."""
     rollback_needs_shared: bool = False
-    """Whether the host would accept or use the shared credential after a rollback."""
+    """Whether the host would accept or use the shared credential if its last upgrade were rolled back."""
 
 
 @frozen(kw_only=True)
@@ -87,7 +88,7 @@ class MesosFacts:
     marathon: Configured | None = None
     logins: LoginFacts = LoginFacts()
     users: Users = ()
-    """The host's copy of the cluster's users."""
+    """The host's copy of the user accounts for the cluster's APIs."""
     secret_keys: SecretKeys = field(default=(), repr=False)
     """The keys with which the host's Marathon encrypts the secrets of apps."""
     data: frozenset[str] = frozenset()
@@ -102,12 +103,13 @@ class MesosFacts:
     tasks: tuple[str, ...] = ()
     """Ids of the tasks that run on the agent, from its checkpoints."""
     grouped: tuple[str, ...] = ()
-    """The tasks that share an executor: those of pods, and of frameworks with their own executors."""
+    """The tasks that share an executor: the tasks of pods, and the tasks of frameworks with their own executors."""
     owners: Mapping[str, str] = field(default_factory=dict)
     """The id of each task's framework."""
     recovery_timeouts: Mapping[str, float] = field(default_factory=dict)
-    """For each task, the seconds that it survives without its agent. Apache Mesos and releases before 0.6 do not record
-    it.
+    """For each task, the seconds that it survives without its agent.
+
+    Apache Mesos does not record them, and nor do releases of mesosctl before 0.6.
     """
     frameworks: Mapping[str, str] = field(default_factory=dict)
     """The names of the bundled agent's frameworks, by id."""
@@ -120,9 +122,9 @@ class MesosFacts:
     reserved_paths: tuple[str, ...] = ()
     """If the agent has data disks, the paths in its checkpoint of reservations and volumes."""
     present: Mapping[str, str] = field(default_factory=dict)
-    """For each program, the runtime that is installed at the declared location, or "" if the program is missing.
+    """For each of master, agent and Marathon, the runtime at the declared location, or "" if nothing is there.
 
-    Programs that belong to a release installed by mesosctl are not listed.
+    A program that mesosctl has installed itself, under /opt/mesos, is not listed.
     """
     unread: tuple[str, ...] = ()
     """Configuration files that cannot be read."""
@@ -133,10 +135,10 @@ class MesosFacts:
     homes: tuple[str, ...] = ()
     """Every `marathon.home` that the host has had."""
     strangers: Mapping[str, str] = field(default_factory=dict)
-    """The process id and unit of each master, agent or Marathon that uses a declared port but is not mesosctl's, by
-    service.
+    """The master, agent or Marathon that uses a declared port, but was not started by mesosctl.
 
-    mesosctl's own service replaces such a process, and is started even if that process has exited in the meantime.
+    Each key is a service, and the value has the PID and the unit of the foreign process. mesosctl's own service
+    replaces such a process, and is started even if that process has exited in the meantime.
     """
     packages: tuple[str, ...] = ()
     """The OS packages that mesosctl has installed, for whatever role."""
@@ -168,12 +170,14 @@ def read(answer: PrintedValues) -> MesosFacts:
     """Parse the output of `facts/mesos.sh`."""
     records = _list_installed_services(answer)
     config_folders = _find_parent_folders(records, r"/mesos-(?:master|agent)-env\.sh")
+    # Reduce the path of a unit file or init script to the name of its service.
     service_names = (re.sub(r".*/|\.service$", "", record) for record in records)
 
     return MesosFacts(
         master=_parse_configuration(answer, "mesos-master"),
         agent=_parse_configuration(answer, "mesos-agent"),
         marathon=_parse_configuration(answer, "marathon"),
+        # Each value printed under this key is the name of a field that is true.
         logins=LoginFacts(**dict.fromkeys(answer.all("mesos_login"), True)),
         users=_parse_user_list(answer),
         secret_keys=merge_keys(filter(KEY.fullmatch, answer.all("mesos_secret_key"))),
@@ -186,12 +190,14 @@ def read(answer: PrintedValues) -> MesosFacts:
         recovery_timeouts={task: float(seconds) for seconds, task in answer.pairs("mesos_waits")},
         frameworks=dict(answer.pairs("mesos_framework")),
         volume_paths=tuple(answer.all("mesos_volume")),
+        # A volume's path ends in `ROLE/ID`, with a space for each `/` in a nested role.
         volume_roles=frozenset(path.split("/")[-2].replace(" ", "/") for path in answer.all("mesos_volume")),
         reserved_paths=tuple(answer.all("mesos_reserved")),
         trash_paths=tuple(answer.all("mesos_trashed")),
         present=dict(answer.pairs("mesos_present")),
         unread=tuple(dict.fromkeys(path for _, path in answer.pairs("mesos_unread"))),
         installed=frozenset(service_names),
+        # The configuration is in PREFIX/etc/mesos, except that the prefix /usr has it in /etc/mesos.
         prefixes=tuple(
             "/usr" if folder == "/etc/mesos" else folder.removesuffix("/etc/mesos") for folder in config_folders
         ),
@@ -206,6 +212,7 @@ def _list_installed_services(answer: PrintedValues) -> list[str]:
 
     They come from the manifest, the list that each host keeps of what mesosctl has done there.
     """
+    # The value of `components` has the names of all services that mesosctl can install, joined by `|`.
     component = re.compile(rf"({answer.first('components')})(\.service|-env\.sh)?$")
     start_file = re.compile(r"/etc/(systemd/system|init\.d)/|/(mesos-(master|agent)-env\.sh|bin/start-marathon)$")
     files = filter(start_file.search, answer.all("recorded"))
@@ -231,9 +238,11 @@ def _parse_configuration(answer: PrintedValues, program: str) -> Configured | No
     if program not in runtimes:
         return None
 
+    # The text has the form `SERVERS/PATH LOGIN_DIGEST`.
     zookeeper_text = dict(answer.pairs("mesos_zk")).get(program, "")
     location, _, login = zookeeper_text.partition(" ")
     servers, slash, path = location.partition("/")
+    # For an agent that has run, the runtime that wrote its checkpoint counts, and not the one that is installed now.
     checkpoint_runtime = answer.first("mesos_checkpoint") if program == "mesos-agent" else ""
 
     return Configured(

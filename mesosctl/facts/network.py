@@ -1,8 +1,11 @@
 """Facts about a host's network: its addresses, its routes, and how it resolves the names of other hosts.
 
 mesosctl uses them to find the address at which the hosts reach each other, and a free network for Docker's bridge.
-`facts/network.sh` collects them. `variables` supplies that script's input, and `read` parses its output. A host's
-"entry" is the name or address by which the inventory lists it.
+`facts/network.sh` collects them. `variables` supplies that script's input, and `read` parses its output.
+
+A host's "entry" is the name or address by which the inventory lists it, and which mesosctl uses for SSH. If the other
+hosts reach it at another address, the host's `place` says how that address was found. A "server" is a host that runs
+ZooKeeper, a master or Marathon.
 """
 
 from __future__ import annotations
@@ -64,43 +67,44 @@ class NetworkFacts:
     """The addresses and routes of a host.
 
     `peers`, `daemon_json` and `bridge_flags` are needed only for Docker's bridge. They are collected only on agents,
-    before the engine starts and in the preflight check.
+    and only if the Docker engine is not running yet or for `mesosctl check`.
     """
 
     machine: str = ""
-    """An id that is equal for all logins to one running machine, and differs between its clones. It is "" if
-    unknown.
+    """An id of the running machine, which is the same by whichever address it is reached.
+
+    Clones of a machine have different ids. It is "" if unknown.
     """
     interfaces: tuple[Interface, ...] = ()
     """The host's addresses.
 
-    If the login arrived at the address that is the host's entry, that may be the only one listed. The others can be
-    found only if the program `ip` is installed.
+    If the SSH login arrived at the address that is the host's entry, only that address may be listed. The host's other
+    addresses can be found only if the program `ip` is installed.
     """
     login_address: str = ""
     """The host's own address at which the SSH login arrived."""
     lookups: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The addresses to which the host resolves the entries that are names.
+    """The addresses to which the host resolves those entries that are names, and not IP addresses.
 
-    Every host looks up its own entry and those of the servers, and a server looks up all entries. A host that looks up
-    its own entry also looks up its host name.
+    Every host looks up its own entry and the entries of the servers, and a server looks up all entries. If a host's own
+    entry is looked up, so is its host name.
     """
     routes: tuple[IpRoute, ...] = ()
     """The IPv4 routes, except for the default route."""
     peers: tuple[IPv4Address, ...] = ()
     """Addresses that Docker's bridge must not hide, and that only the host knows.
 
-    They are those of the proxies that the inventory gives by name. Before the engine starts, they also include the
-    host's name servers and the peers of its open connections.
+    They are the addresses of the proxies that the inventory gives by name. Before the Docker engine starts, they also
+    include the host's name servers and the peers of its open connections.
     """
     daemon_json: str | None = None
     """The content of daemon.json if the Docker engine is not running, or None without that file."""
     bridge_flags: bool = False
     """Whether the command line of that engine may configure the bridge."""
     name_servers: tuple[LocalNameServer, ...] = ()
-    """Other DNS servers, on hosts that serve the cluster's DNS names.
+    """Other programs that listen on the DNS port, if the host is to serve the cluster's DNS names.
 
-    Those that listen on a single address are collected only in the preflight check.
+    A program that listens on a single address is collected only for `mesosctl check`.
     """
 
     @property
@@ -139,7 +143,8 @@ def _names_of_servers(cluster: Cluster) -> tuple[str, ...]:
 def _list_resolvable_names(hosts: Iterable[Host]) -> tuple[str, ...]:
     """Return the entries of these hosts that a name server may know.
 
-    Addresses are left out. So are aliases that are known not to resolve, because looking them up would only be slow.
+    IP addresses are omitted. So is an entry whose address the other hosts do not get by resolving it, such as an alias
+    from ssh_config, because looking it up would only be slow.
     """
     unknown_to_others = (AddressKind.FOUND, AddressKind.GIVEN)
     resolvable = (host for host in hosts if not (host.place and host.place.kind in unknown_to_others))
@@ -179,6 +184,7 @@ def _parse_lookups(names: list[str], words: list[str]) -> dict[str, tuple[str, .
     """
     answers: list[tuple[str, ...]] = []
     addresses: list[str] = []
+    # getent prints each address three times, followed by STREAM, DGRAM and RAW. Use only the first of those.
     for address, kind in pairwise(words):
         if kind != "STREAM":
             continue

@@ -1,8 +1,9 @@
 """Facts about which files and ports on a host belong to mesosctl, and what else is in its way.
 
-Safety checks use them so that a run never overwrites another program's files or takes its ports. `facts/ownership.sh`
-reports what the host's manifest, the list of mesosctl's changes, records as mesosctl's. An "occupant" is something else
-in a place that a run would use. `mesosctl.engine.claim_conflicts` finds those with a second program.
+Safety checks use them so that a run of mesosctl never overwrites another program's files or takes its ports.
+`facts/ownership.sh` reads what is mesosctl's from the host's "manifest", the list of mesosctl's changes there. An
+"occupant" is a foreign file, directory or listening process that is in the way. `mesosctl.engine.claim_conflicts` finds
+the occupants with a second script.
 """
 
 from __future__ import annotations
@@ -28,9 +29,9 @@ class ForeignDirectory:
     key: str
     """The inventory key that sets the directory."""
     data: tuple[str, ...] = ()
-    """The entries of the kind that the service writes, which it would mistake for its own."""
+    """The names of the files in it that look like the service's data, so that it would mistake them for its own."""
     others: tuple[str, ...] = ()
-    """The first few of all other entries."""
+    """The names of the first few other files in it."""
     is_writable: bool = True
     """Whether the service can write there with the present mode and owner."""
 
@@ -59,9 +60,9 @@ class OwnershipFacts:
     paths: frozenset[str] = frozenset()
     """The files and directories in the host's manifest."""
     own_ports: frozenset[int] = frozenset()
-    """The declared ports on which services of mesosctl listen."""
+    """The ports of the inventory on which services of mesosctl listen."""
     busy_ports: frozenset[int] = frozenset()
-    """The other declared ports that are in use."""
+    """The other ports of the inventory that are in use."""
 
 
 def read(answer: PrintedValues) -> OwnershipFacts:

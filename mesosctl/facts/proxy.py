@@ -31,14 +31,17 @@ _SERVER = re.compile(r"([A-Za-z0-9._-]+)(?::[0-9]+)?")
 
 
 class TrialResult(StrEnum):
-    """The result of a test request through a proxy. If one proxy has several, the earliest in this list counts."""
+    """The result of a test request through a proxy.
+
+    If the requests through one proxy have different results, the one that comes first in this list counts.
+    """
 
     REFUSED = "login-refused"
     UNSUPPORTED = "login-unsupported"
     """The proxy does not offer Basic authentication, so the password is neither right nor wrong."""
     ACCEPTED = "accepted"
     FORBIDDEN = "forbidden"
-    """The proxy forbids the address or the host. It may not have checked the credentials."""
+    """The proxy forbids the requested URL or the requesting host. It may not have checked the credentials."""
     UNREACHABLE = "unreachable"
     UNTRIED = "untried"
     """The host lacks a program with which to send the request."""

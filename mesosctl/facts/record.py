@@ -1,8 +1,8 @@
 """Facts about what a host stores of its cluster: the cluster record, passwords and certificates.
 
-The cluster record lists the cluster's members and their addresses. The servers keep copies of it, so that every control
-machine can learn it from them. `facts/record.sh` collects these files, `read` parses its output, and
-`mesosctl.tasks.record` evaluates the result.
+The cluster record lists the cluster's hosts and their addresses. The servers (ZooKeeper, masters and Marathon) keep
+copies of it, so that every machine that runs mesosctl can fetch it from them. `facts/record.sh` collects these files,
+`read` parses its output, and `mesosctl.tasks.record` evaluates the result.
 """
 
 from __future__ import annotations
@@ -21,20 +21,22 @@ class RecordFacts:
     copy: Record | None = None
     """The host's copy of the cluster record. Only servers have one."""
     passwords: str = field(default="", repr=False)
-    """A master's copy of the vault, which holds the cluster's secrets, without the private keys."""
+    """A master's copy of the cluster's generated secrets. The private keys are not part of it."""
     seeds: str = field(default="", repr=False)
-    """The content of the file in which earlier releases keep revocations on a master."""
+    """The content of the file in which earlier releases of mesosctl record revoked credentials on a master."""
     held: Held = field(default_factory=Held)
     """The certificates and keys that are installed on the host."""
     lost_hosts: tuple[str, ...] = ()
-    """The addresses of lost hosts, which this host blocks with blackhole routes."""
+    """The addresses that this host blocks with blackhole routes, because their hosts were given up and must not
+    rejoin.
+    """
 
 
 def read(answer: PrintedValues) -> RecordFacts:
     """Parse the output of `facts/record.sh`."""
 
     def get_file_text(key: str) -> str:
-        """Return the content of the files that the script printed under a key, with `|` for each line end."""
+        """Return the content of the files that the script printed under a key. It prints `|` for each line end."""
         return "".join(answer.all(key)).replace("|", "\n")
 
     service_pems = tuple(filter(None, map(get_file_text, ("pem_exporter", "pem_zookeeper", "pem_mesos"))))

@@ -1,8 +1,8 @@
-"""Decides whether a host's sshd lets a master log in as root with the nodes' key.
+"""Decides whether a host's sshd lets a master log in as root with the "nodes' key".
 
-The nodes' key is an SSH key that the masters hold. The install guide's start scripts use it to start services on the
-other hosts. `mesosctl check` and `verify` both run `sshd -T` on the host, and evaluate its output here by the rules of
-sshd_config(5).
+The nodes' key is an SSH key that the masters hold. Scripts such as `mesos-start-cluster.sh` use it to start services on
+the other hosts. `mesosctl check` and `mesosctl verify` both run `sshd -T` on the host, and evaluate its output here by
+the rules of sshd_config(5).
 """
 
 from __future__ import annotations
@@ -38,7 +38,10 @@ class RootLogin:
     """
 
     def find_obstacle(self, client: str, *, has_forced_command: bool) -> str:
-        """Return the setting that refuses the nodes' key from the address `client`, or "" if none does."""
+        """Return the setting that refuses the nodes' key from the address `client`, or "" if none does.
+
+        `has_forced_command` says whether the key's line in authorized_keys has a `command=` option.
+        """
         return (
             self._check_permit_root_login(has_forced_command)
             or self._check_access_lists(client)
@@ -75,7 +78,7 @@ class RootLogin:
         if methods and {"any", "publickey"}.isdisjoint(methods):
             return f"AuthenticationMethods {' '.join(methods)}"
 
-        # Before OpenSSH 8.5, the setting had the second name.
+        # Before OpenSSH 8.5, the setting was called PubkeyAcceptedKeyTypes. Its one value is a comma-separated list.
         algorithms = self._values("pubkeyacceptedalgorithms") or self._values("pubkeyacceptedkeytypes")
         if algorithms and NODE_KEY_TYPE not in algorithms[0].split(","):
             return f"PubkeyAcceptedAlgorithms lacks {NODE_KEY_TYPE}"
@@ -89,7 +92,7 @@ class RootLogin:
 
 
 def parse_sshd_settings(lines: Iterable[str]) -> RootLogin:
-    """Parse the output of `QUESTION`. sshd prints a separate line for each entry of a list."""
+    """Parse the output of `SSHD_SETTINGS_COMMAND`. sshd prints a separate line for each entry of a list."""
     settings: dict[str, tuple[str, ...]] = {}
     for line in lines:
         keyword, _, values = line.partition(" ")
@@ -116,9 +119,10 @@ def _matches_root(pattern: str, client: str, *, if_unknown: bool) -> bool:
 
 
 def _as_pattern(source: str, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> str:
-    """Return a source as a pattern, by replacing a network that contains `address` with that address.
+    """Return a source in a form that `matches` understands.
 
-    Any other source is a pattern already.
+    `matches` knows wildcards, but not networks such as `10.0.0.0/8`. So a network that contains `address` is replaced
+    by that address. Any other source is returned unchanged.
     """
     network = source.removeprefix("!")
     with suppress(ValueError):

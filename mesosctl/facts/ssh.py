@@ -1,8 +1,8 @@
 """Facts about the SSH server of a host, and the keys that it accepts.
 
-An "operator key" is the key with which a control machine logs in. The "nodes' key" is the one that the masters hold to
-log in to the other hosts. `facts/ssh.sh` collects the facts. `variables` supplies that script's input, and `read`
-parses its output.
+A "control machine" is one that runs mesosctl, and an "operator key" is the key with which it logs in. The "nodes' key"
+is the one that the masters hold to log in to the other hosts. `facts/ssh.sh` collects the facts. `variables` supplies
+that script's input, and `read` parses its output.
 """
 
 from __future__ import annotations
@@ -32,9 +32,7 @@ class SshFacts:
     authorized_keys: Mapping[str, str] = field(default_factory=dict)
     """The file from which sshd reads each user's keys; `none` if it reads none."""
     operator_keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """For each user, the operator keys in that file. There is one for each control machine that has bootstrapped the
-    host.
-    """
+    """For each user, the operator keys in that file: one for each control machine that has bootstrapped the host."""
     has_node_key: bool = False
     """Whether the host is a master that holds a private nodes' key."""
     node_key: Secret | None = None
