@@ -84,12 +84,13 @@ def split_at_canary(members: Mapping[str, RollingMember]) -> tuple[list[str], li
     The first group has one host that restarts (the canary), and all hosts that need no restart.
     """
     restarting = [name for name, item in members.items() if item.restarts]
-    return [name for name in members if name not in restarting[1:]], restarting[1:]
+    waiting = restarting[1:]  # all but the canary
+    return [name for name in members if name not in waiting], waiting
 
 
 def split_into_batches(names: Sequence[str]) -> list[Sequence[str]]:
     """Split the hosts that follow the canary into batches of a tenth of them."""
-    size = max(1, -(-len(names) // BATCHES))
+    size = max(1, -(-len(names) // BATCHES))  # rounded up
     return [names[start : start + size] for start in range(0, len(names), size)]
 
 
@@ -113,22 +114,22 @@ def make_unsafe_restart_failure(obstacle: str) -> HostFailure:
     )
 
 
-def make_held_back_failure(failed: str) -> HostFailure:
+def make_held_back_failure(culprit: str) -> HostFailure:
     """Return the failure of a host that is not restarted, because the service did not come up on the host `culprit`."""
     return HostFailure(
         cause="held-back",
-        message=f"not restarted: {failed} did not start with the new configuration; this host keeps the old one",
-        fix=f"fix the error in the log of {failed}, and run this again. Until then, do not restart anything here by "
+        message=f"not restarted: {culprit} did not start with the new configuration; this host keeps the old one",
+        fix=f"fix the error in the log of {culprit}, and run this again. Until then, do not restart anything here by "
         "hand: the new files are in place",
     )
 
 
-def make_tasks_spared_failure(failed: str) -> HostFailure:
+def make_tasks_spared_failure(culprit: str) -> HostFailure:
     """Return the failure of a host that keeps its tasks and is not restarted, because the host `culprit` has failed."""
     return HostFailure(
         cause="held-back",
-        message=f"not restarted, because {failed} failed; this host keeps its tasks and the old configuration",
-        fix=f"fix the failure of {failed}, and run this again",
+        message=f"not restarted, because {culprit} failed; this host keeps its tasks and the old configuration",
+        fix=f"fix the failure of {culprit}, and run this again",
     )
 
 

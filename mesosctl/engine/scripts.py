@@ -35,10 +35,10 @@ def _read_script(name: str) -> str:
 
 
 def run_query(
-    steps: Sequence[str],
+    scripts: Sequence[str],
     host: str,
     execute: Callable[[str, Callable[[str], None]], object],
-    answer_of: Callable[[str], Kind],
+    make_collector: Callable[[str], Kind],
 ) -> Kind:
     """Run the pieces of shell code in `scripts` as one program on a host, and return the values that it printed.
 
@@ -46,8 +46,8 @@ def run_query(
     returns the object that collects the values. Raises TransportError if the output is incomplete.
     """
     nonce = secrets.token_hex(8)
-    answer = answer_of(nonce)
-    execute(assemble([TELL, *steps], nonce=nonce, write=False), answer.add_line)
+    answer = make_collector(nonce)
+    execute(assemble([TELL, *scripts], nonce=nonce, write=False), answer.add_line)
     if not answer.complete:
         raise make_connection_lost_error(host)
     return answer

@@ -33,11 +33,12 @@ def find_reason_line(lines: Sequence[str]) -> str:
     """
     without_zookeeper = [line for line in lines if ":ZOO_" not in line]
     fatal_lines = [line for line in without_zookeeper if _FATAL_LINE.match(line.strip())]
-    return next((candidates[-1] for candidates in (fatal_lines, without_zookeeper, lines) if candidates), "")
+    candidates = fatal_lines or without_zookeeper or lines
+    return candidates[-1] if candidates else ""
 
 
 def strip_log_prefix(line: str) -> str:
     """Return the message of a log line, without the time, the level and the place in the code."""
     text = line.strip()
-    head = _HEAD.match(text)
-    return text[head.end() :] if head else text
+    prefix = _HEAD.match(text)
+    return text[prefix.end() :] if prefix else text

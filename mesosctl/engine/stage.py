@@ -46,11 +46,11 @@ class StageRun:
         `rolling_role`, which need no majority. With `canary` one host restarts before the others.
         """
         # Split the stage in two if it has shared services, so that they restart last.
-        shared = self._select_resources(shared=True)
-        if shared.resources and (self.mode.write or self.mode.revert):
-            own = replace(self._select_resources(shared=False), is_last=False)
-            own.apply(quorum_role=quorum_role, rolling_role=rolling_role, canary=canary)
-            shared._restart_shared_services()
+        shared_part = self._select_resources(shared=True)
+        if shared_part.resources and (self.mode.write or self.mode.revert):
+            main_part = replace(self._select_resources(shared=False), is_last=False)
+            main_part.apply(quorum_role=quorum_role, rolling_role=rolling_role, canary=canary)
+            shared_part._restart_shared_services()
             return
 
         hosts = self._list_hosts()
@@ -68,18 +68,20 @@ class StageRun:
     def _restart_shared_services(self) -> None:
         """Restart the shared services in batches. In a dry run, check all hosts at once."""
         # They restart even when the stage is undone, because undoing a setting needs a restart just as making it does.
-        forwards = replace(self, mode=replace(self.mode, revert=False))
+        restarts = replace(self, mode=replace(self.mode, revert=False))
         if self.mode.write:
-            forwards._apply_in_batches(self._list_hosts())
+            restarts._apply_in_batches(self._list_hosts())
         else:
-            forwards._apply_at_once(self._list_hosts())
+            restarts._apply_at_once(self._list_hosts())
 
     def _apply_at_once(self, hosts: Sequence[Host]) -> None:
         """Apply the stage to these hosts in parallel. `login_proof` guards against packages that break SSH logins."""
 
         def apply_to(host: Host) -> None:
             resources = self.resources[host.name]
-            with login_proof.guard_ssh_login(self.run, host, self.name, resources if self.mode.write else ()):
+            # A dry run changes no packages, so it needs no guard.
+            guarded_resources = resources if self.mode.write else ()
+            with login_proof.guard_ssh_login(self.run, host, self.name, guarded_resources):
                 self.run.apply(host, self.name, resources, self.mode, unlock=self.is_last)
 
         # If libraries may be upgraded, one host of each kind goes in a first wave, and the similar hosts in a second.
@@ -99,6 +101,7 @@ class StageRun:
         failed_host = ""
         for names in rolling.plan_turns(members):
             batch = [host for host in self.run.alive if host.name in names]
+            # A host whose restart stops its Mesos tasks is alone in its batch.
             ends_tasks = members[names[0]].ends_tasks
 
             if failed_host:
@@ -112,7 +115,7 @@ class StageRun:
                 continue
 
             if ends_tasks:
-                self._apply_and_await_apps(batch[0])  # such a batch has only one host
+                self._apply_and_await_apps(batch[0])
             else:
                 self._apply_at_once(batch)
             failed_host = self._find_failed_restart(names, members)

@@ -58,7 +58,10 @@ def find_missing_archives(resources: Sequence[Resource], facts: Facts | None) ->
 
 def _find_unsent_files(delivery: Delivery, facts: Facts | None) -> list[SentFile]:
     """Return the files of a delivery that the host does not have yet."""
-    return [file for file in delivery.files if not facts or file.path.rpartition("/")[2] not in facts.uploads]
+    if not facts:
+        return list(delivery.files)
+    # `facts.uploads` has the names of the files in the host's upload folder.
+    return [file for file in delivery.files if file.path.rpartition("/")[2] not in facts.uploads]
 
 
 def get_upload_path(archive: Archive) -> str:
@@ -67,4 +70,6 @@ def get_upload_path(archive: Archive) -> str:
 
 
 def _has_archive(archive: Archive, facts: Facts) -> bool:
-    return archive.sha256 in facts.uploads or (archive.path, archive.sha256) in facts.releases
+    is_uploaded = archive.sha256 in facts.uploads
+    is_unpacked = (archive.path, archive.sha256) in facts.releases
+    return is_uploaded or is_unpacked

@@ -201,7 +201,10 @@ class Facts:
     @property
     def python(self) -> str:
         """Version of python3, "" if there is none."""
-        return self.pythons[0][1] if self.pythons else ""
+        if not self.pythons:
+            return ""
+        _, version = self.pythons[0]
+        return version
 
 
 def make_typical_facts(family: str) -> Facts:

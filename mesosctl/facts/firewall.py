@@ -116,14 +116,15 @@ def _parse_firewalld_zones(lines: list[str]) -> tuple[tuple[Zone, ...], list[Fir
     `%permanent` and the same output for the permanent one.
     """
     settings: dict[str, dict[str, tuple[str, ...]]] = {}
-    rules, store, zone = [], RUNTIME, ""
+    rules: list[FirewallRule] = []
+    store, zone = RUNTIME, ""
     for line in lines:
         if line == "%permanent":
             store = PERMANENT
-        elif not line[:1].isspace():
+        elif not line[:1].isspace():  # a zone's heading; its settings are indented
             zone = line.partition(" ")[0]
         elif match := _RICH_RULE.fullmatch(line.strip()):
-            rules.append(FirewallRule(store, zone, match[2], match[1]))
+            rules.append(FirewallRule(store, zone, ports=match[2], source=match[1]))
         elif store == RUNTIME:
             key, _, value = line.strip().partition(":")
             settings.setdefault(zone, {})[key] = tuple(value.split())

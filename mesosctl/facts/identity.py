@@ -80,5 +80,6 @@ def _parse_zookeeper_ids(answer: PrintedValues) -> ZooKeeperIds:
 
 def parse_server_addresses(text: str) -> list[str]:
     """Return the hosts in a list such as `HOST:PORT,HOST:PORT`, which may be part of a `zk://` URL."""
-    servers = text.strip().removeprefix("zk://").rpartition("@")[2].partition("/")[0]
+    without_credentials = text.strip().removeprefix("zk://").rpartition("@")[2]
+    servers = without_credentials.partition("/")[0]
     return [re.sub(r":\d+$", "", server).strip("[]") for server in servers.split(",") if server]

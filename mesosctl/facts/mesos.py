@@ -168,10 +168,10 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 def read(answer: PrintedValues) -> MesosFacts:
     """Parse the output of `facts/mesos.sh`."""
-    records = _list_installed_services(answer)
-    config_folders = _find_parent_folders(records, r"/mesos-(?:master|agent)-env\.sh")
+    installed_items = _list_installed_services(answer)
+    config_folders = _find_parent_folders(installed_items, r"/mesos-(?:master|agent)-env\.sh")
     # Reduce the path of a unit file or init script to the name of its service.
-    service_names = (re.sub(r".*/|\.service$", "", record) for record in records)
+    service_names = (re.sub(r".*/|\.service$", "", item) for item in installed_items)
 
     return MesosFacts(
         master=_parse_configuration(answer, "mesos-master"),
@@ -202,7 +202,7 @@ def read(answer: PrintedValues) -> MesosFacts:
             "/usr" if folder == "/etc/mesos" else folder.removesuffix("/etc/mesos") for folder in config_folders
         ),
         strangers=dict(answer.pairs("mesos_stranger")),
-        homes=_find_parent_folders(records, r"/bin/start-marathon"),
+        homes=_find_parent_folders(installed_items, r"/bin/start-marathon"),
         packages=tuple(answer.all("package")),
     )
 
@@ -216,7 +216,8 @@ def _list_installed_services(answer: PrintedValues) -> list[str]:
     component = re.compile(rf"({answer.first('components')})(\.service|-env\.sh)?$")
     start_file = re.compile(r"/etc/(systemd/system|init\.d)/|/(mesos-(master|agent)-env\.sh|bin/start-marathon)$")
     files = filter(start_file.search, answer.all("recorded"))
-    return [record for record in (*answer.all("enabled"), *answer.all("started"), *files) if component.search(record)]
+    candidates = (*answer.all("enabled"), *answer.all("started"), *files)
+    return [candidate for candidate in candidates if component.search(candidate)]
 
 
 def _find_parent_folders(paths: list[str], suffix_pattern: str) -> tuple[str, ...]:

@@ -117,6 +117,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     has_docker_bridge = host.has(Role.AGENT) and cluster.docker.source != "none"
     own_name = _list_resolvable_names((host,))
     other_names = _names_of_all(cluster) if host.is_server else _names_of_servers(cluster)
+    proxy_names = [name for name in cluster.proxy.servers if not is_address(name)] if has_docker_bridge else []
     return {
         "own_address": "" if host.place or is_loopback(host.entry) else host.entry,
         "own_name": "1" if own_name else "",
@@ -124,9 +125,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
         "end_of_answer": _END_OF_ANSWER,
         "bridged": "1" if has_docker_bridge else "",
         "has_names": "1" if host.has(Role.NAMES) else "",
-        "proxy_names": " ".join(name for name in cluster.proxy.servers if not is_address(name))
-        if has_docker_bridge
-        else "",
+        "proxy_names": " ".join(proxy_names),
     }
 
 
@@ -153,7 +152,7 @@ def _list_resolvable_names(hosts: Iterable[Host]) -> tuple[str, ...]:
 
 def read(answer: PrintedValues) -> NetworkFacts:
     """Parse the output of `facts/network.sh`."""
-    settings = answer.all("daemon_json")
+    daemon_json = answer.all("daemon_json")
     # There are four words for each connection. The last of them is the peer's address and port.
     connected = dict.fromkeys(peer.rpartition(":")[0] for peer in answer.first("connections").split()[3::4])
 
@@ -164,7 +163,7 @@ def read(answer: PrintedValues) -> NetworkFacts:
         lookups=_parse_lookups(answer.first("looked_up").split(), answer.first("answers").split()),
         routes=tuple(_parse_routes(answer.all("route"))),
         peers=tuple(dict.fromkeys(filter(None, map(parse_ipv4, [*answer.all("peer"), *connected])))),
-        daemon_json=base64.b64decode(settings[0]).decode(errors="replace") if settings else None,
+        daemon_json=base64.b64decode(daemon_json[0]).decode(errors="replace") if daemon_json else None,
         bridge_flags=bool(answer.first("bridge_flags")),
         name_servers=tuple(map(_parse_name_server, answer.all("name_server"))),
     )

@@ -57,7 +57,13 @@ def read(answer: PrintedValues) -> SshFacts:
     for user, key in answer.pairs("operator_key"):
         operator_keys[user] = (*operator_keys.get(user, ()), key)
 
-    node_key, port = answer.first("node_key"), answer.first("ssh_port")
+    # The script prints `same` instead of the key if the key's digest is `node_key_sum`.
+    node_key = answer.first("node_key")
+    differing_key = None
+    if node_key not in ("", "same"):
+        differing_key = Secret(reference="the masters", value=base64.b64decode(node_key).decode(errors="replace"))
+
+    port = answer.first("ssh_port")
     return SshFacts(
         login=answer.first("login"),
         port=int(port) if port.isdigit() else None,
@@ -65,7 +71,5 @@ def read(answer: PrintedValues) -> SshFacts:
         authorized_keys=dict(answer.pairs("authorized_keys")),
         operator_keys=operator_keys,
         has_node_key=bool(node_key),
-        node_key=Secret("the masters", base64.b64decode(node_key).decode(errors="replace"))
-        if node_key not in ("", "same")
-        else None,
+        node_key=differing_key,
     )
