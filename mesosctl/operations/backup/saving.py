@@ -1,8 +1,8 @@
 """The parts that `mesosctl backup` and `mesosctl state export` share: collecting a file's contents, and writing it.
 
-Both write an encrypted file with the inventory and the control machine's files about the cluster. A backup also has the
-cluster's data from ZooKeeper. `SaveFile` writes a file without persistent volumes; a backup with volumes needs the
-hosts, and is written elsewhere.
+Both write an encrypted file with the inventory and this machine's other files about the cluster, such as its keys. A
+backup also has the cluster's data from ZooKeeper. `SaveFile` writes a file without persistent volumes. A backup with
+volumes needs the hosts, and is written by `volumes.py`.
 """
 
 from __future__ import annotations
@@ -112,6 +112,7 @@ def fetch_cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
 
     Raises RefusedError if a restore is unfinished, or if ZooKeeper has lost its data.
     """
+    # In a secured cluster, this machine needs the certificates and passwords.
     require_vault(context.cluster)
     with znodes.open_zookeeper(context.cluster) as zookeeper:
         data = trees.read_all(zookeeper, context.cluster)
@@ -125,7 +126,7 @@ def fetch_cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
         if loss := detect_lost_data(context.cluster, run.facts):
             refuse([loss])
 
-    # Another control machine may have changed the users.
+    # Another operator's machine may have changed the users or the keys.
     if not dry_run:
         users.store_users(replace(context.cluster, users=fetch_current_users(context)))
         secret_keys.fetch(context, data)

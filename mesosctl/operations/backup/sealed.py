@@ -42,10 +42,10 @@ NONCE = bytes(12)
 """The nonce of the content. The nonces of frames are never all zeros."""
 FRAME = 2**20
 FRAME_SIZE = struct.Struct(">I")
+"""The prefix of a frame, which holds its size."""
 TAG = 16
 """The number of bytes that encryption adds: the size of the GCM tag."""
 COPY = "use another copy of it"
-"""The advice for a damaged file."""
 
 
 class Head(msgspec.Struct, frozen=True):
@@ -55,6 +55,7 @@ class Head(msgspec.Struct, frozen=True):
     release: str
     """The release of mesosctl that wrote the file."""
     size: int
+    """The number of bytes of the encrypted content."""
     salt: bytes
     check: bytes
 
@@ -157,7 +158,7 @@ def read(path: Path) -> bytes:
     with _open_for_reading(path) as file:
         head_line, head = _parse_head(file.readline(MAX_HEAD), path)
         content = bytearray()
-        # The size may be damaged, so no more is allocated than the file has.
+        # The size in the header may be damaged and huge, so read in pieces instead of allocating it all at once.
         while len(content) < head.size and (piece := file.read(min(FRAME, head.size - len(content)))):
             content += piece
         # A file in format 1 must end here. Read any further bytes, so that the size check notices them.
@@ -207,6 +208,7 @@ def _make_damage_error(path: Path) -> RefusedError:
 
 
 def _make_nonce(stream: int, frame: int) -> bytes:
+    # Streams count from 1 here, so that no frame gets the all-zero nonce of the content.
     return struct.pack(">IQ", stream + 1, frame)
 
 

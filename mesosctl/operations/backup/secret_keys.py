@@ -1,7 +1,7 @@
 """Makes sure that the keys which encrypt the apps' secrets are saved and restored together with those secrets.
 
 Marathon stores the secrets of apps encrypted in ZooKeeper, while the keys are in files on Marathon's hosts and on the
-control machine. A backup of ZooKeeper alone could therefore not bring the secrets back.
+machine that runs mesosctl. A backup of ZooKeeper alone could therefore not bring the secrets back.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ def fetch(context: ClusterReader, data: Data) -> None:
     if not (marathons and trees.list_secrets(data)):
         return
 
+    # The facts of Marathon's hosts include the keys that they have.
     with context.on(*marathons).open_run() as run:
         run.gather()
     if not secret_key_file.add_secret_keys(context.cluster, run.facts, store=True).secret_keys:
@@ -46,7 +47,10 @@ def extract_keys(contents: Contents) -> SecretKeys:
 
 
 def check(cluster: Cluster, data: Data) -> None:
-    """Raise RefusedError if the backup has secrets but the cluster has them turned off, so apps could not get them."""
+    """Raise RefusedError if the backup has secrets but the cluster has them turned off, so apps could not get them.
+
+    Secrets are on if mesosctl manages their keys (`are_used`), or if the inventory gives Marathon a key file itself.
+    """
     if trees.list_secrets(data) and not are_used(cluster) and "secret_keys" not in cluster.marathon.flags:
         raise RefusedError(
             "the backup has secrets, which are turned off in this cluster; nothing was changed",

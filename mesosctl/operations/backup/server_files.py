@@ -63,6 +63,7 @@ class ServerState:
 def fetch(run: Run, host: Host, server: ZooKeeperFacts) -> ServerState:
     """Read the state of a host's ZooKeeper server from its files. Raises DamagedFiles or TransportError."""
 
+    # A script reports its results as named values. `tell NAME VALUE` prints one, as a line that begins with `$n`.
     def run_script(body: str) -> PrintedValues:
         return ask_one(run, host, body, PrintedValues, timeout=run.options.host_timeout)
 
@@ -90,7 +91,7 @@ def load(paths: Sequence[str], read_file: Callable[[str], bytes]) -> ServerState
     begun_before = [number for number, _ in logs if number <= zxid]
     for path in (path for number, path in logs if number >= max(begun_before, default=0)):
         for number, kind, record in _parse_transactions(path, read_file(path)):
-            # The snapshot may already include this transaction, but replaying it does no harm.
+            # The snapshot may already include a transaction later than its own zxid, but replaying that does no harm.
             if number > zxid:
                 zxid = number
                 _replay(nodes, kind, record)
@@ -197,6 +198,7 @@ def _parse_transactions(path: str, data: bytes) -> Iterator[tuple[int, int, _Jut
             if zlib.adler32(entry) != checksum:
                 raise DamagedFiles(f"{path} has a transaction with a wrong checksum")
             record = _Jute(entry)
+            # The header has the session id, the client's request number, the zxid, the time and the type.
             _, _, zxid, _, kind = struct.unpack(">qiqqi", record.take(32))
             yield zxid, kind, record
     except struct.error:

@@ -26,7 +26,7 @@ class StateImportPlan(Plan):
     tracked: Collection[Path]
     """The files in `kept` that stay because git tracks them. The others stay because they are newer."""
     withheld: Mapping[str, Path]
-    """The export's files from a `.ssh` folder that are not written, by their name in the export."""
+    """The personal SSH keys in the export that are not written. It maps their names in the export to local paths."""
 
     @property
     def takes_operator_key(self) -> bool:
@@ -42,8 +42,10 @@ class StateImported(Outcome):
 
 @dataclass
 class ImportState(LocalOperation[StateImportPlan, StateImported]):
-    """The operation behind `state import`. `contents` is the export, and `inventory` is where its inventory is
-    written.
+    """The operation behind `state import`.
+
+    `contents` is the export, `inventory` is the path to which its inventory is written, and `accepted` has the ids that
+    the user gave to `--accept`.
     """
 
     contents: Contents

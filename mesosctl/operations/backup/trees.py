@@ -70,7 +70,7 @@ class OnAgents:
     """Ids of the frameworks that have tasks or volumes."""
     volumes: frozenset[str] = frozenset()
     tasks: frozenset[str] = frozenset()
-    """Ids of the tasks that run, if the masters keep no list of their agents in ZooKeeper."""
+    """Ids of the running tasks. They are collected only if the masters keep no list of their agents in ZooKeeper."""
     asked: frozenset[str] = frozenset()
     """The host names of the agents that have listed all their volumes."""
     unasked: frozenset[str] = frozenset()
@@ -82,7 +82,7 @@ NOT_ASKED = OnAgents()
 
 @dataclass(frozen=True, slots=True)
 class InstanceIds:
-    """The ids of the tasks and volumes that belong to an instance in Marathon's state."""
+    """The ids of the tasks and volumes that belong to any instance in Marathon's state."""
 
     ids: frozenset[str]
     apache_instances: bytes
@@ -92,12 +92,14 @@ class InstanceIds:
         return id in self.ids or id.encode() in self.apache_instances
 
     def has_volume(self, id: str) -> bool:
+        # A volume's id has the form `APP#NAME#UUID`. Apache's records are searched for the UUID.
         return id in self.ids or id.rpartition("#")[2].encode() in self.apache_instances
 
 
 def read_all(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
-    """Return everything that the cluster keeps in ZooKeeper. Trees that belong to another login are only listed by
-    name.
+    """Return everything that the cluster keeps in ZooKeeper.
+
+    Trees that belong to another ZooKeeper user cannot be read, and are only listed by name.
     """
     mesos, marathon = cluster.mesos.zk_path, cluster.marathon.zk_path
     known_roots = (OWN, mesos, marathon)
@@ -123,6 +125,7 @@ def list_app_versions(data: Data) -> dict[str, str]:
     by_id = {}
     for key, node in _iter_values(data.marathon):
         kind, _, id = key.partition(":")
+        # `app:ID` holds an app's current version, and `app:ID@VERSION` the definition of each version. Pods are alike.
         if kind in ("app", "pod") and "@" not in id:
             by_id[id] = node.data.decode(errors="replace")
 
@@ -235,14 +238,15 @@ def list_other_trees(data: Data) -> list[str]:
 
 
 def find_missing_trees(backup: Data, present: Data) -> list[str]:
-    """Return the other programs' trees that only the backup has. A restore does not touch those that the cluster
-    has.
-    """
+    """Return the other programs' trees that only the backup has. A restore does not touch any existing ones."""
     return [name for name in list_other_trees(backup) if name not in (*list_other_trees(present), *present.foreign)]
 
 
 def iter_instances(data: Data) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
-    """Yield the node's path, the id and the record of each instance of the bundled Marathon."""
+    """Yield the node's path, the id and the record of each instance of the bundled Marathon.
+
+    The field `app` of a record is a pair of the app's id and version.
+    """
     for path, node in data.marathon.items():
         if (key := _parse_key(path)).startswith(INSTANCE):
             yield path, key.removeprefix(INSTANCE), _decode_value(node)
@@ -367,6 +371,7 @@ def build_master_nodes(backup: Data, present: Data) -> Nodes:
     for path, node in present.mesos.items():
         if _parse_key(path).startswith((AGENT, RESTRICTION, GONE)):
             nodes[path] = node
+            # Make sure that the node's parent exists.
             nodes.setdefault(path.rpartition("/")[0], Znode())
     return nodes
 

@@ -74,7 +74,10 @@ class InstanceToSave:
 
     volumes: Sequence[StoredVolume]
     stopped: Resident | None
-    """The instance to hold stopped while its volumes are read, or None if it is not held."""
+    """The instance to hold while its volumes are read, or None if it is not held.
+
+    Its own attribute `stopped` says whether it was stopped already when the plan was made.
+    """
     is_live: bool
     """Whether a task may write to the volumes while they are read."""
 
@@ -84,16 +87,15 @@ class BackupPlan(SavePlan):
     instances: Sequence[InstanceToSave]
     """The instances to save. Their volumes are those in `contents`, in the same order."""
     unowned: Sequence[StoredVolume]
-    """The volumes that belong to no instance of Marathon. They are not saved, because a restore could not place
-    them.
-    """
+    """The volumes that belong to no instance of Marathon. They are not saved, since a restore could not place them."""
     copies_locally: bool
+    """Whether volumes are first copied on their agent, so that the instance can start again before the download."""
     available: Collection[str] = ()
     """The ids of all instances, selected or not, whose volumes their agents have reported."""
 
     @property
     def interrupted(self) -> list[str]:
-        """The apps that will be stopped."""
+        """The apps that have a running instance which the backup will stop."""
         return sorted({saved.stopped.app for saved in self.instances if saved.stopped and not saved.stopped.stopped})
 
 
@@ -118,13 +120,13 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     selection: Collection[str]
     """The apps, pods and groups whose volumes are saved."""
     stops: bool = True
+    """Whether instances are stopped while their volumes are read. It is false with `--no-stop`."""
     copies_locally: bool = True
     replaces: bool = False
+    """Whether an earlier backup exists at `file`."""
     meter: Meter = show_no_progress
     written: BackupWritten | None = field(default=None, init=False)
-    """The result. It is set as soon as a file exists, even if the operation then fails because the backup is
-    partial.
-    """
+    """The result. It is set as soon as a file exists, even if the backup is partial and the operation then fails."""
     action = "backup"
     when_interrupted = READING_INTERRUPTED
 
@@ -135,6 +137,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     def plan(self, context: ClusterReader) -> BackupPlan:
         """Decide which instances to save and in which order, which to stop, and which must be left out."""
         assert self.contents.data
+        # Only the Marathon that mesosctl ships has a registry node.
         if trees.list_app_versions(self.contents.data) and trees.REGISTRY not in self.contents.data.marathon:
             raise RefusedError(
                 "a backup with volumes could not be restored: Apache's Marathon cannot hold an instance stopped",
@@ -144,6 +147,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         owned = list(instances.list_volumes(self.contents.data))
         require_matches([volume.app for volume in owned], self.selection, "the cluster")
 
+        # Ask the agents which volumes they have ("holdings"), and Marathon which instances use them.
         users = VolumeUsers.ask(context, measure_holdings(context))
         unreachable_hosts = {agent.host for agent in users.holdings if agent.error}
         on_agents = {volume.id: volume for volume in users.list_valid_volumes() if volume.host not in unreachable_hosts}
@@ -189,8 +193,8 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         """Return the instances of the selected apps that a restore has not finished filling, which are not saved.
 
         Such an app may stay held for days, and must not keep the other apps from being backed up. Leaving it out loses
-        nothing, because a previous file that has its volumes is kept. Raise RefusedError if no volume would be left to
-        save.
+        nothing: if the previous backup file has its volumes, that file is kept. Raise RefusedError if no volume would
+        be left to save.
         """
         held = sorted(app for app in users.find_apps_being_restored() if is_selected(app, self.selection))
         if held and all(volume.app in held for volume in selected):
@@ -208,7 +212,10 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         return unsaved
 
     def _must_keep_running(self, volume: StoredVolume, users: VolumeUsers, unavailable_apps: Collection[str]) -> bool:
-        """Return whether this volume's instance must not be stopped for the backup, because others are already down."""
+        """Return whether this volume's instance must keep running, because other instances with volumes are down.
+
+        They might all be members of one replicated database.
+        """
         needs_stop = self.stops and users.needs_stop(volume)
         return needs_stop and not partial.may_stop(volume.app, self.selection, unavailable_apps)
 
@@ -336,15 +343,16 @@ class SavedData:
     meter: Meter = show_no_progress
 
     def size_of(self, volume: SavedVolume) -> int:
-        """Return the bytes that a volume will take on a disk. If its agent did not measure it, use the size of its
+        """Return the bytes that a volume will take on a disk: as measured by its agent, or else the size of its
         stream.
         """
         return self.streams.size(self.volumes.index(volume)) if volume.used_bytes is None else volume.used_bytes
 
     def fill(self, context: ClusterWriter) -> None:
-        """Fill the volumes of each instance that is held for this restore, and then release it.
+        """Fill the volumes of each instance that is held for this restore, and then release the instance.
 
-        Each is filled as soon as it is stopped and has volumes. Raise MesosctlError if none becomes ready in time.
+        Each is filled as soon as it is stopped and has volumes on an agent (a `site`). Raise MesosctlError if none
+        becomes ready in time.
         """
         last_progress = time.monotonic()
         with context.apis() as apis:

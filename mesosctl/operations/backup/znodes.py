@@ -1,7 +1,7 @@
-"""Copies trees of ZooKeeper nodes to and from the control machine, for backups and restores.
+"""Copies trees of ZooKeeper nodes to and from this machine, for backups and restores.
 
-It can also hand trees over to new credentials. Ephemeral nodes are always left out, because they stand for live
-sessions, such as those of the candidates in a leader election.
+It can also hand trees over to new credentials. A "login" is a ZooKeeper digest credential, `user:password`. Ephemeral
+nodes are always left out, because they stand for live sessions, such as those of the candidates in a leader election.
 """
 
 from __future__ import annotations
@@ -30,7 +30,9 @@ class ZooKeeper:
     """A session with the ensemble of a cluster."""
 
     def __init__(self, client: Any, private: str = "") -> None:
-        """Wrap a connected kazoo client. Nodes that are created below `private` can be read only with this login."""
+        """Wrap a connected kazoo client. New nodes below the path `private` are accessible only with the client's
+        login.
+        """
         self._client = client
         self._private = private
 
@@ -47,9 +49,7 @@ class ZooKeeper:
         return nodes
 
     def copy_together(self, *roots: str) -> list[Nodes]:
-        """Return several trees as they were at the same moment, without their ACLs. It raises the same errors as
-        `copy`.
-        """
+        """Return several trees as they were at the same moment, without their ACLs. Raises like `copy`."""
         return self._copy_consistently(roots)
 
     def write(self, root: str, nodes: Nodes, *, last: str | None = None) -> None:
@@ -87,8 +87,8 @@ class ZooKeeper:
         self._client.set(path, data)
 
     def _choose_acl(self, path: str) -> Any:
-        """Return the ACL for a new node: only this login below the private path, and elsewhere None, for the
-        default.
+        """Return the ACL for a new node. Below the private root it admits only this login. None means the default
+        ACL.
         """
         from kazoo.security import CREATOR_ALL_ACL
 
@@ -106,11 +106,11 @@ class ZooKeeper:
             self._request_each(create, level, may_fail=(NodeExistsError,))
 
     def transfer_ownership(self, roots: Sequence[str], logins: Sequence[str]) -> None:
-        """Give `logins` the rights that any login of the same user has now, in place of those logins.
+        """Replace the old passwords of a ZooKeeper user in all ACLs: `logins` get the rights that the old logins have.
 
-        Each login is `user:password`, and all have the same user. This covers the trees below `roots`, the nodes above
-        them, and the nodes of a new ensemble, which the masters may have protected. Ephemeral nodes are left out,
-        because their sessions end before their login is retired.
+        All `logins` have the same user. This covers the trees below `roots` and the nodes above them. It also covers
+        the nodes with which a new ensemble starts, since the masters may have protected those. Ephemeral nodes are left
+        out, because their sessions end before their login is retired.
         """
         from kazoo.security import ACL, Id, make_digest_acl_credential
 
