@@ -61,9 +61,8 @@ class SaveFile(LocalOperation[SavePlan, BackupWritten]):
         return SavePlan(question="Replace it?" if replaces else "", contents=self.contents, replaces=replaces)
 
     def apply(self, plan: SavePlan) -> BackupWritten:
-        return record_written(
-            self.file, plan.contents, previous.write_over(self.file, plan.contents, self.ask_passphrase())
-        )
+        kept = previous.write_over(self.file, plan.contents, self.ask_passphrase())
+        return record_written(self.file, plan.contents, kept)
 
 
 def record_written(
@@ -121,6 +120,7 @@ def fetch_cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
         raise RefusedError("a restore of this cluster was interrupted", fix="finish it first: mesosctl restore FILE")
     # A cluster without apps may have lost its data, and must then not be backed up as if it were empty.
     if not trees.list_app_versions(data):
+        # Gather the hosts' facts over SSH, which show whether ZooKeeper had data before.
         with replace(context, action="backup").open_run() as run:
             run.gather()
         if loss := detect_lost_data(context.cluster, run.facts):

@@ -33,7 +33,10 @@ from mesosctl import __version__
 from mesosctl.errors import RefusedError
 from mesosctl.model import Secret
 
-FORMAT, WITH_STREAMS = 1, 2
+FORMAT = 1
+"""The format of a file without streams."""
+WITH_STREAMS = 2
+"""The format of a file with streams."""
 MAGIC = b"mesosctl-backup "
 MAX_HEAD = 4096
 COST = 2**17
@@ -87,9 +90,12 @@ class Writer:
 
     def add_stream(self, chunks: Iterable[bytes]) -> None:
         """Append a stream, split into encrypted frames and ended by an empty frame."""
-        stream, self._streams = self._streams, self._streams + 1
+        stream = self._streams
+        self._streams += 1
+
         pieces = (memoryview(chunk)[at : at + FRAME] for chunk in chunks for at in range(0, len(chunk), FRAME))
-        for number, piece in enumerate(itertools.chain(pieces, [memoryview(b"")])):
+        end_marker = memoryview(b"")
+        for number, piece in enumerate(itertools.chain(pieces, [end_marker])):
             self._file.write(FRAME_SIZE.pack(len(piece)))
             self._file.write(self._cipher.encrypt(_make_nonce(stream, number), piece, None))
 
@@ -111,7 +117,8 @@ class Streams:
         self._sizes: list[int] = []
         with _open_for_reading(path) as file:
             _, head = _parse_head(file.readline(MAX_HEAD), path)
-            self._cipher = AESGCM(_derive_keys(passphrase, head.salt)[0])
+            key, _ = _derive_keys(passphrase, head.salt)
+            self._cipher = AESGCM(key)
             file.seek(head.size, os.SEEK_CUR)
             for stream in range(count):
                 self._starts.append(file.tell())
@@ -223,8 +230,7 @@ def _parse_head(data: bytes, path: Path) -> tuple[bytes, Head]:
         raise RefusedError("the file is empty or truncated", where=str(path), fix=COPY)
 
     try:
-        # The line does not begin with MAGIC.
-        if text == line:
+        if not line.startswith(MAGIC):
             raise ValueError
         version = msgspec.json.decode(text, type=Version)
         if version.format not in (FORMAT, WITH_STREAMS):
@@ -247,5 +253,6 @@ def _derive_keys(passphrase: Secret, salt: bytes) -> tuple[bytes, bytes]:
     """Return the encryption key, and the HMAC that tells whether the passphrase is right."""
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
-    both = Scrypt(salt=salt, length=64, n=COST, r=8, p=1).derive(passphrase.reveal().encode())
-    return both[:32], hmac.digest(both[32:], salt, "sha256")
+    derived = Scrypt(salt=salt, length=64, n=COST, r=8, p=1).derive(passphrase.reveal().encode())
+    encryption_key, check_key = derived[:32], derived[32:]
+    return encryption_key, hmac.digest(check_key, salt, "sha256")

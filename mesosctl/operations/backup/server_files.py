@@ -26,12 +26,20 @@ from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model import Cluster, Host
 from mesosctl.operations.backup.contents import Data, Nodes, Znode
 
-_CREATE, _CREATE_LASTING, _DELETE, _SET, _MULTI, _ERROR = (1, 15), (19, 21), (2, 20), 5, 14, -1
-"""ZooKeeper's codes for the types of transactions.
+# ZooKeeper's codes for the types of transactions.
+_CREATE = (1, 15)
+_CREATE_CONTAINER_OR_TTL = (19, 21)
+"""These create container nodes and nodes with a time to live. Their records have no "ephemeral" flag."""
+_DELETE = (2, 20)
+_SET = 5
+_MULTI = 14
+_ERROR = -1
 
-`_CREATE_LASTING` creates container nodes and nodes with a time to live. Their records have no "ephemeral" flag.
-"""
 _END_OF_ENTRY = b"B"
+_FILE_HEADER_BYTES = 16
+"""The size of the header of a snapshot or a log: a magic number, a version and a database id."""
+_SESSION_BYTES = 12
+"""The size of one session in a snapshot: its id and its timeout."""
 
 
 class DamagedFiles(MesosctlError):
@@ -88,16 +96,18 @@ def load(paths: Sequence[str], read_file: Callable[[str], bytes]) -> ServerState
 
     # A log is named after its first transaction, so start with the last log that began before the snapshot.
     logs = _list_by_zxid(paths, "log")
-    begun_before = [number for number, _ in logs if number <= zxid]
-    for path in (path for number, path in logs if number >= max(begun_before, default=0)):
+    first_needed = max((number for number, _ in logs if number <= zxid), default=0)
+    for path in (path for number, path in logs if number >= first_needed):
         for number, kind, record in _parse_transactions(path, read_file(path)):
             # The snapshot may already include a transaction later than its own zxid, but replaying that does no harm.
             if number > zxid:
                 zxid = number
                 _replay(nodes, kind, record)
 
-    epochs = [read_file(path).strip() for path in paths if PurePosixPath(path).name == "currentEpoch"]
-    return ServerState(max([zxid >> 32, *(int(epoch) for epoch in epochs if epoch.isdigit())]), zxid, nodes)
+    # The upper 32 bits of a zxid are its epoch. The file `currentEpoch` may have a later one.
+    epoch_texts = [read_file(path).strip() for path in paths if PurePosixPath(path).name == "currentEpoch"]
+    epoch = max([zxid >> 32, *(int(text) for text in epoch_texts if text.isdigit())])
+    return ServerState(epoch, zxid, nodes)
 
 
 class _Jute:
@@ -124,7 +134,7 @@ class _Jute:
 
     def skip_acl(self) -> None:
         for _ in range(self.integer()):
-            self.integer(), self.buffer(), self.buffer()
+            self.integer(), self.buffer(), self.buffer()  # permissions, scheme and id
 
 
 def _list_by_zxid(paths: Sequence[str], kind: str) -> list[tuple[int, str]]:
@@ -160,25 +170,29 @@ def _parse_snapshot(path: str, data: bytes) -> dict[str, bytes] | None:
     try:
         data = gzip.decompress(data) if path.endswith(".gz") else data
         jute, nodes = _Jute(data), {}
-        if jute.take(16)[:4] != b"ZKSN":
+        if not jute.take(_FILE_HEADER_BYTES).startswith(b"ZKSN"):
             return None
 
         # Skip the sessions, and then the table of ACLs.
-        jute.take(12 * max(0, jute.integer()))
+        jute.take(_SESSION_BYTES * max(0, jute.integer()))
         for _ in range(jute.integer()):
             jute.integer(8)
             jute.skip_acl()
 
+        # The root node has the name "", and the name "/" marks the end of the nodes.
         while (name := jute.text()) != "/":
             content = jute.buffer()
             # Skip the node's ACL number, transaction ids, times and versions.
             jute.take(52)
-            # This is the id of the session that owns an ephemeral node. Container nodes have a negative value.
-            if jute.integer(8) <= 0:
+            # Only an ephemeral node has a positive owner, which is a session id. Container nodes have a negative one.
+            owner = jute.integer(8)
+            if owner <= 0:
                 nodes[name] = content
+            # Skip the zxid of the last change to the node's children.
             jute.integer(8)
 
-        return nodes if zlib.adler32(data[: jute.position]) == jute.integer(8) else None
+        computed_checksum = zlib.adler32(data[: jute.position])
+        return nodes if computed_checksum == jute.integer(8) else None
     except (struct.error, OSError, EOFError, zlib.error):
         return None
 
@@ -190,7 +204,7 @@ def _parse_transactions(path: str, data: bytes) -> Iterator[tuple[int, int, _Jut
     """
     log = _Jute(data)
     try:
-        log.take(16)
+        log.take(_FILE_HEADER_BYTES)
         while True:
             checksum, entry = log.integer(8), log.buffer()
             if not entry or log.take(1) != _END_OF_ENTRY:
@@ -206,13 +220,12 @@ def _parse_transactions(path: str, data: bytes) -> Iterator[tuple[int, int, _Jut
 
 
 def _replay(nodes: dict[str, bytes], kind: int, record: _Jute) -> None:
-    """Apply one transaction to `nodes`. Ephemeral nodes are ignored, and so is a multi-transaction with a failed
-    part.
-    """
-    if kind in (*_CREATE, *_CREATE_LASTING):
+    """Apply one transaction to `nodes`. Ephemeral nodes are ignored, and so is a multi-transaction that failed."""
+    if kind in (*_CREATE, *_CREATE_CONTAINER_OR_TTL):
         path, content = record.text(), record.buffer()
         record.skip_acl()
-        if kind in _CREATE_LASTING or not record.integer(1):
+        is_ephemeral = kind in _CREATE and bool(record.integer(1))
+        if not is_ephemeral:
             nodes[path] = content
     elif kind in _DELETE:
         nodes.pop(record.text(), None)
@@ -221,6 +234,6 @@ def _replay(nodes: dict[str, bytes], kind: int, record: _Jute) -> None:
             nodes[path] = record.buffer()
     elif kind == _MULTI:
         parts = [(record.integer(), record.buffer()) for _ in range(record.integer())]
-        if all(part != _ERROR for part, _ in parts):
-            for part, content in parts:
-                _replay(nodes, part, _Jute(content))
+        if all(part_kind != _ERROR for part_kind, _ in parts):
+            for part_kind, content in parts:
+                _replay(nodes, part_kind, _Jute(content))

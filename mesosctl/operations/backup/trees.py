@@ -39,14 +39,29 @@ UNFINISHED = b"0 run `mesosctl restore` again, it was interrupted "
 
 It is followed by a JSON list with the names of the other trees that are being written.
 """
-FRAMEWORK, HANDOVER, INSTANCE = "framework", "handover", "instance:"
-SECRET, SUBSCRIBERS = "secret:", "subscribers"
-JOB, JOB_STATE, JOBS_CURRENT = "job:", "job-state:", "jobs-current"
-"""Keys of jobs. A restore leaves out JOBS_CURRENT, so that Marathon starts no run that was planned before the restore.
+
+# The keys, and prefixes of keys, of Marathon's values.
+FRAMEWORK = "framework"
+HANDOVER = "handover"
+"""A backup or restore that Marathon's next leader must carry out first. It is never restored."""
+INSTANCE = "instance:"
+SECRET = "secret:"
+SUBSCRIBERS = "subscribers"
+JOB = "job:"
+JOB_STATE = "job-state:"
+JOBS_CURRENT = "jobs-current"
+"""This key is never restored. Without it, Marathon starts no job run that was planned before the restore.
 
 Such a run may have happened already.
 """
-AGENT, RESTRICTION, GONE, MACHINE = "agents/", "restrictions/", "gone/", "machines/"
+
+# The prefixes of the keys of the masters' values.
+AGENT = "agents/"
+RESTRICTION = "restrictions/"
+"""Agents that are deactivated or being drained."""
+GONE = "gone/"
+"""Agents that an operator has marked as gone for good."""
+MACHINE = "machines/"
 SETTINGS = {"quotas/": "quota of", "weights/": "weight of", MACHINE: "maintenance of"}
 """The key prefixes of the settings that operators make in the masters, with the words that describe them."""
 
@@ -215,11 +230,9 @@ def find_losses(present: Data, backup: Data) -> Lost:
 
     A secret counts only if the backup has another value for it, because a restore keeps the other secrets.
     """
-    backup_apps, backup_settings, backup_secrets = (
-        list_app_versions(backup) | _list_job_versions(backup),
-        list_master_settings(backup),
-        list_secrets(backup),
-    )
+    backup_apps = list_app_versions(backup) | _list_job_versions(backup)
+    backup_settings = list_master_settings(backup)
+    backup_secrets = list_secrets(backup)
     present_apps = list_app_versions(present) | _list_job_versions(present)
 
     lost_apps = [id for id, version in sorted(present_apps.items()) if backup_apps.get(id) != version]
@@ -227,7 +240,7 @@ def find_losses(present: Data, backup: Data) -> Lost:
         name for name, value in sorted(list_master_settings(present).items()) if backup_settings.get(name) != value
     ]
     for name, value in sorted(list_secrets(present).items()):
-        if backup_secrets.get(name, value) != value:
+        if name in backup_secrets and backup_secrets[name] != value:
             lost_settings.append(f"secret {name}")
     return Lost(tuple(lost_apps), tuple(lost_settings))
 
@@ -294,7 +307,8 @@ def choose_framework_id(backup: Data, present: Data, on_agents: OnAgents) -> str
 def find_damage(data: Data) -> str:
     """Return why a master or Marathon could not start with these data, or "" if they are intact."""
     for name, nodes in (("the masters'", data.mesos), ("Marathon's", data.marathon)):
-        if not (nodes.get(REGISTRY, Znode()).data.strip() or b"0").isdigit():
+        registry_content = nodes.get(REGISTRY, Znode()).data.strip()
+        if registry_content and not registry_content.isdigit():
             return f"{name} state comes from a later release, or from an unfinished restore"
         if orphan := next((path for path in nodes if path and path.rpartition("/")[0] not in nodes), ""):
             return f"{name} state has the node {orphan} without its parent"
@@ -316,8 +330,10 @@ def find_damage(data: Data) -> str:
 def find_apps_without_volumes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
     """Return the backup's apps that have an instance whose volumes no agent of the cluster has."""
     agent_ids = list_agent_ids(present)
-    resident = (instance for _, _, instance in iter_instances(backup) if instance.get("reservation"))
-    return sorted({str(instance["app"][0]) for instance in resident if not can_stay(instance, agent_ids, on_agents)})
+    with_volumes = (instance for _, _, instance in iter_instances(backup) if instance.get("reservation"))
+    return sorted(
+        {str(instance["app"][0]) for instance in with_volumes if not can_stay(instance, agent_ids, on_agents)}
+    )
 
 
 def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: list[str]) -> None:
@@ -364,8 +380,8 @@ def build_master_nodes(backup: Data, present: Data) -> Nodes:
 
     nodes = {}
     for path, node in backup.mesos.items():
-        has_ended = _is_down(path, node) and not _is_down(path, present.mesos.get(path))
-        if not _parse_key(path).startswith((AGENT, RESTRICTION)) and not has_ended:
+        maintenance_has_ended = _is_down(path, node) and not _is_down(path, present.mesos.get(path))
+        if not _parse_key(path).startswith((AGENT, RESTRICTION)) and not maintenance_has_ended:
             nodes[path] = node
 
     for path, node in present.mesos.items():
@@ -399,8 +415,10 @@ def build_marathon_nodes(backup: Data, present: Data, on_agents: OnAgents = NOT_
 
     backup_secrets = list_secrets(backup)
     for path, node in present.marathon.items():
-        if _parse_key(path).startswith(SECRET) and _parse_key(path).removeprefix(SECRET) not in backup_secrets:
+        key = _parse_key(path)
+        if key.startswith(SECRET) and key.removeprefix(SECRET) not in backup_secrets:
             nodes[path] = node
+            # Make sure that the node's ancestors exist.
             for parent in ("", REGISTRY, path.rpartition("/")[0]):
                 nodes.setdefault(parent, Znode())
 
@@ -446,4 +464,5 @@ def can_stay(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnA
     if (instance.get("task") or {}).get("id") in on_agents.tasks:
         return True
     # A known agent is enough, unless it has listed its volumes and this instance's are not among them.
-    return agent.get("id") in known_agents and not (volumes and agent.get("host") in on_agents.asked)
+    are_volumes_gone = bool(volumes) and agent.get("host") in on_agents.asked
+    return agent.get("id") in known_agents and not are_volumes_gone

@@ -144,51 +144,57 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                 fix="back up without volumes, and save each with `mesosctl volume export APP FILE`",
             )
 
-        owned = list(instances.list_volumes(self.contents.data))
-        require_matches([volume.app for volume in owned], self.selection, "the cluster")
+        marathon_volumes = list(instances.list_volumes(self.contents.data))
+        require_matches([volume.app for volume in marathon_volumes], self.selection, "the cluster")
 
         # Ask the agents which volumes they have ("holdings"), and Marathon which instances use them.
-        users = VolumeUsers.ask(context, measure_holdings(context))
-        unreachable_hosts = {agent.host for agent in users.holdings if agent.error}
-        on_agents = {volume.id: volume for volume in users.list_valid_volumes() if volume.host not in unreachable_hosts}
-        unavailable_apps = {volume.app for volume in owned if volume.id not in on_agents}
-        selected = [volume for volume in owned if is_selected(volume.app, self.selection)]
-        unsaved = self._list_instances_being_restored(selected, users)
+        volume_users = VolumeUsers.ask(context, measure_holdings(context))
+        unreachable_hosts = {agent.host for agent in volume_users.holdings if agent.error}
+        on_agents = {
+            volume.id: volume for volume in volume_users.list_valid_volumes() if volume.host not in unreachable_hosts
+        }
+        unavailable_apps = {volume.app for volume in marathon_volumes if volume.id not in on_agents}
+        selected = [volume for volume in marathon_volumes if is_selected(volume.app, self.selection)]
+        unsaved = self._list_instances_being_restored(selected, volume_users)
         being_restored = {instance.app for instance in unsaved}
 
         chosen: list[tuple[InstanceToSave, list[OwnedVolume]]] = []
-        for siblings in _group_by_instance([volume for volume in selected if volume.app not in being_restored]):
-            stored = [on_agents[volume.id] for volume in siblings if volume.id in on_agents]
-            if len(stored) < len(siblings):
-                unsaved.append(_make_unsaved_instance(siblings[0], Gap.UNAVAILABLE))
-            elif self._must_keep_running(stored[0], users, unavailable_apps):
-                unsaved.append(_make_unsaved_instance(siblings[0], Gap.NOT_STOPPED))
+        for instance_volumes in _group_by_instance([volume for volume in selected if volume.app not in being_restored]):
+            stored = [on_agents[volume.id] for volume in instance_volumes if volume.id in on_agents]
+            if len(stored) < len(instance_volumes):
+                unsaved.append(_make_unsaved_instance(instance_volumes[0], Gap.UNAVAILABLE))
+            elif self._must_keep_running(stored[0], volume_users, unavailable_apps):
+                unsaved.append(_make_unsaved_instance(instance_volumes[0], Gap.NOT_STOPPED))
             else:
-                chosen.append((self._plan_instance(stored, users), siblings))
+                chosen.append((self._plan_instance(stored, volume_users), instance_volumes))
 
-        # What needs no stop comes first, so that it is saved even if an instance does not come back.
-        chosen.sort(key=lambda choice: users.needs_stop(choice[0].volumes[0]))
+        # Instances that need no stop come first, so that they are saved even if a stopped one does not come back.
+        def needs_stop(choice: tuple[InstanceToSave, list[OwnedVolume]]) -> bool:
+            instance, _ = choice
+            return volume_users.needs_stop(instance.volumes[0])
+
+        chosen.sort(key=needs_stop)
         to_save = [instance for instance, _ in chosen]
         saved = [
             _make_saved_volume(volume, on_agents[volume.id], instance.is_live)
-            for instance, siblings in chosen
-            for volume in siblings
+            for instance, instance_volumes in chosen
+            for volume in instance_volumes
         ]
 
-        owned_ids = {volume.id for volume in owned}
+        marathon_volume_ids = {volume.id for volume in marathon_volumes}
         interrupts = any(instance.stopped and not instance.stopped.stopped for instance in to_save)
         return BackupPlan(
             question="Write this backup?" if interrupts or self.replaces else "",
             contents=replace(self.contents, volumes=tuple(saved), unsaved=tuple(unsaved)),
             replaces=self.replaces,
             instances=to_save,
-            unowned=[volume for volume in on_agents.values() if volume.id not in owned_ids],
+            unowned=[volume for volume in on_agents.values() if volume.id not in marathon_volume_ids],
             copies_locally=self.copies_locally,
-            available={volume.instance for volume in owned if volume.id in on_agents},
+            available={volume.instance for volume in marathon_volumes if volume.id in on_agents},
         )
 
     def _list_instances_being_restored(
-        self, selected: Sequence[OwnedVolume], users: VolumeUsers
+        self, selected: Sequence[OwnedVolume], volume_users: VolumeUsers
     ) -> list[UnsavedInstance]:
         """Return the instances of the selected apps that a restore has not finished filling, which are not saved.
 
@@ -196,7 +202,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         nothing: if the previous backup file has its volumes, that file is kept. Raise RefusedError if no volume would
         be left to save.
         """
-        held = sorted(app for app in users.find_apps_being_restored() if is_selected(app, self.selection))
+        held = sorted(app for app in volume_users.find_apps_being_restored() if is_selected(app, self.selection))
         if held and all(volume.app in held for volume in selected):
             what = (
                 f"{list_some(held, 'in all')}: held stopped for {UNFINISHED_RESTORE}, and no other volume is selected"
@@ -204,25 +210,27 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             raise RefusedError(what, fix=f"{advise_finishing_restore(held[0])}\n  or back up without volumes")
 
         unsaved = []
-        for resident in (resident for resident in users.residents if resident.app in held):
+        for resident in (resident for resident in volume_users.residents if resident.app in held):
             host = resident.site.host if resident.site else ""
             unsaved.append(
                 UnsavedInstance(app=resident.app, instance=resident.id, host=host, reason=Gap.BEING_RESTORED)
             )
         return unsaved
 
-    def _must_keep_running(self, volume: StoredVolume, users: VolumeUsers, unavailable_apps: Collection[str]) -> bool:
+    def _must_keep_running(
+        self, volume: StoredVolume, volume_users: VolumeUsers, unavailable_apps: Collection[str]
+    ) -> bool:
         """Return whether this volume's instance must keep running, because other instances with volumes are down.
 
         They might all be members of one replicated database.
         """
-        needs_stop = self.stops and users.needs_stop(volume)
+        needs_stop = self.stops and volume_users.needs_stop(volume)
         return needs_stop and not partial.may_stop(volume.app, self.selection, unavailable_apps)
 
-    def _plan_instance(self, volumes: Sequence[StoredVolume], users: VolumeUsers) -> InstanceToSave:
+    def _plan_instance(self, volumes: Sequence[StoredVolume], volume_users: VolumeUsers) -> InstanceToSave:
         if self.stops:
-            return InstanceToSave(volumes, users.instance_to_stop(volumes[0], otherwise=NO_STOP), is_live=False)
-        return InstanceToSave(volumes, None, is_live=any(map(users.is_in_use, volumes)))
+            return InstanceToSave(volumes, volume_users.instance_to_stop(volumes[0], otherwise=NO_STOP), is_live=False)
+        return InstanceToSave(volumes, None, is_live=any(map(volume_users.is_in_use, volumes)))
 
     def apply(self, plan: BackupPlan, context: ClusterWriter) -> BackupWritten:
         """Write the backup file, stopping one instance at a time, and raise an error if the result is partial.
@@ -230,23 +238,25 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         If an instance does not come back after its stop, no further one is stopped, and the volumes that have been read
         so far are written as a partial backup.
         """
-        reader, passphrase = VolumeReader(context, copies_locally=plan.copies_locally), self.ask_passphrase()
+        reader = VolumeReader(context, copies_locally=plan.copies_locally)
+        passphrase = self.ask_passphrase()
         contents = plan.contents
         not_back_error: InstanceNotBack | None = None
 
         def add_volumes(writer: Writer) -> None:
             nonlocal not_back_error
-            count = 0
+            saved_count = 0
             for instance in plan.instances:
                 try:
+                    # Before stopping another instance, wait until the earlier ones are ready again.
                     if instance.stopped and not instance.stopped.suspended:
                         reader.await_return()
                         _require_reachable(plan.available, context)
                     self._add_instance(instance, reader, writer, context)
                 except InstanceNotBack as error:
                     not_back_error = error
-                    raise self._write_first_volumes(plan.contents, count, writer, passphrase) from None
-                count += len(instance.volumes)
+                    raise self._write_first_volumes(plan.contents, saved_count, writer, passphrase) from None
+                saved_count += len(instance.volumes)
 
         try:
             kept = reader.retry_on_lost_copy(
@@ -363,6 +373,8 @@ class SavedData:
                     residents.release(placed.id, self.hold_reason)
                     last_progress = time.monotonic()
                     continue
+
+                # An instance that has volumes is still stopping. The others are waiting for an agent with room.
                 is_stopping = any(instance.site for instance in held)
                 if time.monotonic() - last_progress > (WAIT_SECONDS if is_stopping else PLACING_SECONDS):
                     raise _make_placement_error(held)

@@ -120,9 +120,10 @@ class ZooKeeper:
         paths += [root + path for root in roots for path in self._read_tree(root)]
 
         new_acls = {}
-        rights = self._request_each(self._client.get_acls_async, paths, may_fail=(NoNodeError, NoAuthError))
-        for path, answer in zip(paths, rights, strict=True):
-            present = set(answer[0]) if answer else set()
+        answers = self._request_each(self._client.get_acls_async, paths, may_fail=(NoNodeError, NoAuthError))
+        for path, answer in zip(paths, answers, strict=True):
+            acls, _ = answer or ((), None)
+            present = set(acls)
             user_acls = {acl for acl in present if acl.id.scheme == "digest" and acl.id.id.startswith(f"{user}:")}
             replacement_acls = {ACL(acl.perms, id) for acl in user_acls for id in ids}
             if replacement_acls != user_acls:
