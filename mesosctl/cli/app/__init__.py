@@ -57,7 +57,7 @@ class _LazyCommands(Mapping[str, click.Command]):
 
 
 class _AppGroup(click.Group):
-    """A click group that suggests the right subcommand to someone who types that of another tool."""
+    """A click group that suggests the right subcommand to someone who types a subcommand of another tool."""
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]

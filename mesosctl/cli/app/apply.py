@@ -2,6 +2,9 @@
 
 If the new versions do not work, the change is rolled back. This module only parses arguments and prints the plan and
 the results, in `ApplyView`. The work is done in `operations/apps/apply.py`.
+
+Marathon judges the files in a dry run first. Its *verdict* is a list of *findings*: errors, probable mistakes and
+warnings. `--accept` overrides a probable mistake, and the command gets those ids as `accepted`.
 """
 
 from __future__ import annotations
@@ -71,7 +74,7 @@ def apply(
 
 
 class ApplyView(AppsView[ApplyPlan]):
-    """Prints the plan and the progress of `app apply`. The jobs in the files are passed on to a view of their own."""
+    """Prints the plan and the progress of `app apply`. The jobs in the files are printed by a separate view."""
 
     def __init__(self, *, quiet: bool) -> None:
         super().__init__(quiet=quiet)
@@ -106,7 +109,10 @@ class ApplyView(AppsView[ApplyPlan]):
             echo(f"Pruning {', '.join(plan.pruned_groups)}: nothing to destroy", escape=True)
 
     def show_change(self, plan: ApplyPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        """Print what happens to one app or pod, with a diff in a dry run. Always returns True: a line was printed."""
+        """Print what happens to one app or pod, with a diff in a dry run.
+
+        Always returns True, which tells the base class to list the consequences that Marathon predicts below that.
+        """
         subject = f"{change.id} {will(dry_run)} be"
         match change.kind:
             case ChangeKind.CREATE:
@@ -127,14 +133,17 @@ class ApplyView(AppsView[ApplyPlan]):
         return True
 
     def build_command_fields(self, plan: ApplyPlan) -> Fields:
+        """Return extra fields for the top level of the JSON or YAML output."""
         return {"groups": [group.id for group in plan.groups]}
 
     def build_app_fields(self, plan: ApplyPlan, change: SpecChange) -> Fields:
+        """Return extra fields for the app's entry in the JSON or YAML output."""
         return {"old_secrets": list(plan.old_secrets.get(change.id, ()))}
 
 
 def _describe_group_change(group: GroupChange) -> str:
     """Return the end of the sentence "the group ID will …"."""
+    # `before` and `after` are the group's dependencies before and after the change.
     if group.after or group.before:
         return f"depend on {', '.join(group.after) or 'nothing'}"
     return "be created"

@@ -1,8 +1,11 @@
 """Defines `mesosctl app update`, `scale`, `restart` and `kill`, which each change one app or pod, and `app wait`.
 
 Each command builds an operation from `operations/apps`, and runs it with a "view" that prints its plan and its
-progress. A view's `show_change` prints what happens to the app. It returns True if the consequences that Marathon
+progress. A view's `show_change` prints what happens to the app, and returns True if the consequences that Marathon
 predicts should be listed below that. `build_app_fields` adds fields to the app's entry in the JSON or YAML output.
+
+`accepted` has the ids of the probable mistakes that the user overrides with `--accept`. None of these commands asks for
+confirmation. `needless_yes_option` lets a script pass `--yes` anyway, and ignores it.
 """
 
 from __future__ import annotations
@@ -53,6 +56,7 @@ def scale(
 
 class ScaleView(AppsView[AppsPlan]):
     def show_change(self, plan: AppsPlan, change: SpecChange, *, dry_run: bool) -> bool:
+        # `plan.pending` is true if there is anything to change.
         if dry_run and plan.pending:
             echo(
                 f"{change.id} would be scaled: {change.instances_before} → {change.instances_after} instances",
@@ -175,4 +179,5 @@ class UpdateView(AppsView[UpdatePlan]):
 def wait(ids: tuple[str, ...], options: WaitOptions, quiet: bool, connection: ClusterConnection) -> ExitCode:
     """Wait until apps are deployed: all instances are running, and healthy if they have health checks."""
     view = AppsView[AppsPlan](quiet=quiet)
+    # `quiet=True` only omits the line that names the cluster, since this command changes nothing.
     return perform_on_marathon(AwaitApps(names=ids, options=options), view, connection, dry_run=False, quiet=True)

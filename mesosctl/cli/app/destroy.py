@@ -47,9 +47,12 @@ def destroy(
 
 
 class DestroyView(AppsView[DestroyPlan]):
+    """Prints the plan of `app destroy`, and adds the ids of the groups to the JSON or YAML output."""
+
     def show_changes(self, plan: DestroyPlan, *, dry_run: bool) -> None:
-        """Print each app and pod that is destroyed, with the consequences. If the groups are empty, print these
-        instead.
+        """Print each app and pod that is destroyed, with the consequences that Marathon predicts (its `verdict`).
+
+        If the groups to destroy contain no app or pod, the groups themselves are printed.
         """
         if dry_run or not self.quiet:
             for id in [change.id for change in plan.changes] or plan.groups:

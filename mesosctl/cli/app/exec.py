@@ -21,8 +21,9 @@ from mesosctl.support.text import printable
 
 class _ExecCommand(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Treat `-it`, which users know from docker and kubectl, as `-t`. click would read it as `-i t`, an
-        inventory.
+        """Treat `-it`, which users know from docker and kubectl, as `-t`.
+
+        Otherwise click would read it as `-i t`, which selects an inventory file named `t`.
         """
         end = args.index("--") if "--" in args else len(args)
         own_args = ["-t" if word in ("-it", "-ti") else word for word in args[:end]]
@@ -72,10 +73,12 @@ def exec_(
     """
     try:
         target = find_exec_target(connection, id, instance=instance, container=container, agent_user=agent_user)
+        # `target.place` is a text such as `container db of /shop, instance 3f41f5bb on h1`.
         if dry_run:
             return show_would_change(printable(f"run {shlex.join(command) or 'a shell'} in {target.place}"))
         if not quiet:
             announce_cluster(connection)
+            # Say which instance was chosen, if there were several.
             if target.had_choice:
                 echo(f"In {target.place}", escape=True, err=True)
         return attach(target.open(), command or SHELL, terminal=has_terminal() if tty is None else tty)

@@ -55,9 +55,7 @@ def _show_history(past: AppPast) -> None:
 
 
 def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
-    """Yield the table rows of one version. The first has all columns, and each further one has another changed
-    field.
-    """
+    """Yield the table rows of one version. The first has all columns, and each further row only a changed field."""
     lines = [
         f"{change.field}: {' → '.join(format_contrast(change.now, change.wanted))}" for change in version.differences
     ]

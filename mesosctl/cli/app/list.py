@@ -52,6 +52,7 @@ def _show_apps(apps: Sequence[ListedApp]) -> None:
 
 
 def _make_row(app: ListedApp) -> tuple[str, ...]:
+    """Return an app's cells for the columns of `_HEADING`. HEALTHY is `-` for an app without health checks."""
     state = app.state
     healthy = f"{state.healthy}/{state.wanted}" if state.checked else "-"
     instances = f"{state.running}/{state.wanted}"
@@ -59,7 +60,7 @@ def _make_row(app: ListedApp) -> tuple[str, ...]:
 
 
 def _make_note(app: ListedApp) -> str:
-    """Return the line that says what is wrong with an app, or else how far its deployment is."""
+    """Return the line that says what is wrong with an app (`cause`), or else how far its deployment is."""
     state = app.state
     old = f" ({plural(state.outdated, 'old instance')} still running)" if state.outdated else ""
     return f"{state.id}: {state.cause or state.progress}{old}"

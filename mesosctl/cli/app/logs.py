@@ -68,6 +68,7 @@ def logs(
         names = STREAMS
 
     id = absolute(id)
+    # If the app does not exist, `suggesting` adds similar ids to the error.
     with suggesting(connection, id):
         stream = LogStream(connection.open_logs(agent_user), id, names, instance or "", follows=follow)
     if stream.is_empty and not follow:
@@ -85,7 +86,8 @@ def logs(
 def _print_lines(items: Iterable[LogLines | MesosctlError]) -> None:
     """Print lines of output and any errors in reading them.
 
-    By default two files are read, stdout and stderr. The lines of the second go to our own standard error.
+    By default two files are read, stdout (number 0) and stderr (number 1). The lines of the second go to our own
+    standard error.
     """
     for item in items:
         if isinstance(item, MesosctlError):
@@ -97,9 +99,7 @@ def _print_lines(items: Iterable[LogLines | MesosctlError]) -> None:
 
 
 def _make_label(lines: LogLines) -> str:
-    """Return the prefix that identifies a task. It is red for a crashed one, and otherwise has a colour based on its
-    id.
-    """
+    """Return the prefix that identifies a task. It is red for a crashed task, and otherwise coloured by the id."""
     source = lines.source
     colour = "red" if source.crashed else COLOURS[sum(source.task.task.encode()) % len(COLOURS)]
     return click.style(printable(f"{source.label} | "), fg=colour)

@@ -1,7 +1,8 @@
 """The click options that the `mesosctl app` commands share, as decorators.
 
-Three decorators build on each other. `waiting_options` is for any command that waits for a deployment,
-`deployment_options` for one that also starts it, and `release_options` for one whose new instances may fail.
+Three decorators build on each other. `waiting_options` is for any command that waits for a deployment.
+`deployment_options` is for a command that also starts the deployment. `release_options` is for a command that deploys
+new instances, which may fail (a *release*).
 """
 
 from __future__ import annotations
@@ -51,8 +52,8 @@ _wait_option = click.option(
 def waiting_options(function: Function) -> Function:
     """Add --timeout, --quiet and the options that select a Marathon.
 
-    The command gets them as `options: WaitOptions`, `quiet` and `connection`. The `WaitOptions` also include the values
-    of the two decorators below.
+    The command gets them as `options: WaitOptions`, `quiet` and `connection`. The `WaitOptions` also include --wait,
+    --patience and --stable, if `deployment_options` or `release_options` has added those.
     """
 
     @functools.wraps(function)
@@ -70,8 +71,6 @@ def deployment_options(function: Function) -> Function:
 
 
 def release_options(function: Function) -> Function:
-    """Add `deployment_options`, and --patience and --stable, which decide when new instances have failed or
-    succeeded.
-    """
+    """Add `deployment_options`, --patience and --stable. The last two decide when a release has failed or succeeded."""
     decorated: Function = _patience_option(_stable_option(deployment_options(function)))
     return decorated

@@ -1,7 +1,8 @@
 """Defines `mesosctl app rollback`, which returns to an earlier version, and `app cancel`, which undoes a deployment.
 
-This module only parses arguments and prints the plan and the result, in a "view" for each command. The work is done in
-`operations/apps/rollback.py`.
+This module only parses arguments and prints the plan and the result, in a "view" for each command. A view's
+`show_change` returns True if the consequences that Marathon predicts should be listed below the change. The work is
+done in `operations/apps/rollback.py`.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ def rollback(
 
 class AppRollbackView(AppsView[AppRollbackPlan]):
     def show_change(self, plan: AppRollbackPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        """Print the version and the diff that the app returns to. Return whether there is a change at all."""
+        """Print the version that the app returns to, and the diff. Return whether there is a change at all."""
         if not plan.pending:
             echo(f"{change.id} already has the definition of version {plan.version}", escape=True)
             return False
@@ -72,7 +73,7 @@ class AppRollbackView(AppsView[AppRollbackPlan]):
             f"{change.id} {will(dry_run)} be rolled back to version {plan.version}{format_ago(plan.version)}:",
             escape=True,
         )
-        # Skip the diff's header. A real run shows only the changed lines, without their context.
+        # Skip the two lines of the diff's header. A real run shows only the changed lines, without their context.
         show_diff(line for line in change.diff[2:] if dry_run or line[0] in "+-")
         return True
 
@@ -100,7 +101,10 @@ def cancel(
 
 
 class CancelView(AppsView[CancelPlan]):
-    """Prints the plan and the result of `app cancel`. `suggest` formats an `app` command for a message."""
+    """Prints the plan and the result of `app cancel`.
+
+    `suggest` turns a subcommand such as `rollback /web` into a complete command line that a message can recommend.
+    """
 
     def __init__(self, *, quiet: bool, suggest: Callable[[str], str]) -> None:
         super().__init__(quiet=quiet)

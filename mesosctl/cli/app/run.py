@@ -71,7 +71,7 @@ def run(
 def _make_port_hint(cmd: str | None, image: str | None) -> str:
     """Return the caveat to print below the app's address: it works only if the program listens on the assigned port.
 
-    Returns "" if the command evidently uses that port.
+    Returns "" if the command mentions `PORT`, since it then evidently uses the assigned port.
     """
     if cmd and "PORT" in cmd:
         return ""
@@ -87,7 +87,8 @@ class RunView(AppsView[ReleasePlan]):
 
     def show_change(self, plan: ReleasePlan, change: SpecChange, *, dry_run: bool) -> bool:
         """Print whether an app or pod is created or already exists, and return whether a line was printed."""
-        # If anything exists with a different definition, the command is refused, and the refusal shows the differences.
+        # If any of the apps exists with a different definition, the whole command is refused. Its error message shows
+        # the differences, so nothing is printed here.
         if plan.select_changes(ChangeKind.UPDATE):
             return False
         if change.kind is ChangeKind.CREATE:
@@ -97,5 +98,6 @@ class RunView(AppsView[ReleasePlan]):
         return True
 
     def show_outcome(self, plan: ReleasePlan, outcome: AppsOutcome) -> None:
+        # The outcome is empty if the command did not wait. Then no address was printed either.
         if outcome and self._port_hint:
             self.show_unless_quiet(f"  ({self._port_hint})")

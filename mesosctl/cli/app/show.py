@@ -31,7 +31,11 @@ COLOURS = {
     "unserved": "red",
     "unsettled": "yellow",
 }
-"""The colour for each status of an app."""
+"""The colour for each status of an app.
+
+`unserved` means that its instances run, but its URL or VIP does not work. `unsettled` means that it is not ready, for
+no known reason.
+"""
 
 
 @click.command(short_help="Show an app, the addresses of its instances, and why one is waiting.")
@@ -74,12 +78,14 @@ def _show_details(app: AppDetails) -> None:
     echo(f"{state.id}  {state.status}, {state.summary}", escape=True, colour=COLOURS.get(state.status))
     echo(f"version {state.version}{format_ago(state.version)}", escape=True)
 
+    # `app.access` tells how the app is reached, and where its volumes are.
     for line in format_access(app.access):
         echo(line, escape=True)
     for volume in app.access.volumes:
         echo(f"volume: {volume.path} on {volume.host} ({volume.size:g} MB)", escape=True)
     for line in format_access_warnings(app.access):
         echo(line, escape=True, colour="yellow")
+    # The app is labelled as a single instance, but Marathon would replace it while its host is unreachable.
     if app.may_run_twice:
         echo(f"warning: {MAY_RUN_TWICE}; {NEVER_TWICE}", escape=True, colour="yellow")
 
@@ -95,11 +101,13 @@ def _show_details(app: AppDetails) -> None:
 def _show_deployments_and_problems(app: AppDetails) -> None:
     """Print the app's deployments in progress, why it is not running properly, and its last failure with its output."""
     state = app.state
+    # `cause` says why the app is not running properly. It is printed below, so do not repeat it as the progress.
     progress = "" if state.progress in ("", state.cause) else f": {state.progress}"
     for id in state.deployments:
         echo(f"deployment {id}{progress}", escape=True)
 
-    # A Marathon that gives no diagnosis reports a cause only for instances that are waiting in its launch queue.
+    # Only mesosctl's own Marathon gives a diagnosis. With any other, a cause is always about instances that are waiting
+    # in the launch queue.
     cause_is_waiting = state.status == "waiting" or not state.diagnosis
     if state.cause and state.waiting and cause_is_waiting:
         echo(f"{state.waiting.count} waiting: {state.cause}", escape=True, colour="yellow")

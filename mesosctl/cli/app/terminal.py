@@ -83,7 +83,8 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
 def _read_inputs(resize_pipe: int, terminal: bool) -> Iterator[Input]:
     """Yield what to send to the command: bytes from standard input, a new window size, or None as a heartbeat.
 
-    Empty bytes mean the end of the input. With a terminal, sizes and heartbeats continue after that.
+    Empty bytes mean the end of the input. With a terminal, sizes and heartbeats continue after that end.
+    `resize_reader` is a pipe that becomes readable when the window has been resized.
     """
     sources = [_STDIN, resize_pipe]
     while terminal or _STDIN in sources:

@@ -3,6 +3,17 @@
 This module only parses the options and prints the results. The work is done by *operations* in `operations/backup/` and
 `operations/recovery/`. An operation first returns a plan, and after the user has confirmed it, an outcome. The `View`
 classes here turn both into text, and into the *document* that `--output json` prints.
+
+Words used here:
+
+- `archive` is the contents of a backup file, and `data` the part of it that comes from ZooKeeper. The module `trees`
+  reads that part.
+- To *fill* a persistent volume is to write its saved data into it.
+- An agent's *trash* keeps the old contents of a replaced volume for a while.
+- The *bundled runtime* is mesosctl's own implementation of Mesos and Marathon. An `Arrival` describes what changes if
+  its backup is restored into another kind of Mesos.
+
+`list_some(names, "in all")` shortens a long list to the form `a, b, c … (120 in all)`.
 """
 
 from __future__ import annotations
@@ -59,7 +70,7 @@ from mesosctl.shared.disk_space import TOO_FULL
 from mesosctl.support.text import list_some, plural, printable
 
 LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "empty-volumes", "lost-features", "gained-rights", "split-data")
-"""The ids that `restore --accept` takes."""
+"""The ids that `restore --accept` takes. Each names a kind of loss that would otherwise make the command refuse."""
 OF_EACH_APP = "*"
 """The value that `--replace-volume` has if it is given without an app. It stands for every app selected by `--app`."""
 AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase separately"
@@ -108,6 +119,8 @@ def backup(
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo), uses_proxy=False)
     # Check the target file first, so that a mistake shows before any host is contacted.
     replaces = saving.check_target(file)
+
+    # Learn what other operators' machines have changed, so that the saved keys and settings are current.
     session.catch_up()
     data = saving.fetch_cluster_data(session.context, dry_run=dry_run)
     archive, local_lines = saving.collect(inventory, session.cluster, data)
@@ -141,12 +154,18 @@ class SaveVolumesView(SaveView[BackupPlan]):
     operation: BackUpWithVolumes
 
     def document(self, plan: BackupPlan | None, outcome: BackupWritten | None) -> Fields:
-        """Return the JSON document. A partial backup fails without an outcome, but its file must still be described."""
+        """Return the JSON document.
+
+        A partial backup ends with an error, and so has no outcome. Its file exists nevertheless, and must be described.
+        """
         return super().document(plan, outcome or self.operation.written)
 
 
 def _describe_volume_plan(plan: BackupPlan) -> Iterator[str]:
-    """Yield a line for each volume that will or will not be saved, and one about the apps that will be stopped."""
+    """Yield a line for each volume that will or will not be saved, and one about the apps that will be stopped.
+
+    The lines follow the heading "FILE will contain", which is why some begin with "not".
+    """
     for volume in plan.contents.volumes:
         warning = ", read while its task runs, so it may be inconsistent" if volume.is_live else ""
         yield f"{_describe_volume(volume)} on {volume.host}{warning}"
@@ -162,7 +181,8 @@ def _describe_volume_plan(plan: BackupPlan) -> Iterator[str]:
 
 def _describe_omitted_volumes(archive: Contents, explained: Sequence[str] = ()) -> Iterator[str]:
     """Yield a line about the volumes whose data the backup lacks, except those of the apps in `explained`."""
-    # The apps are not stored by mesosctl's own Marathon, so their volumes cannot be listed.
+    # Only the bundled runtime's Marathon has the znode `REGISTRY`. If another Marathon has stored the apps, their
+    # volumes cannot be listed.
     if archive.data and trees.REGISTRY not in archive.data.marathon and trees.list_app_versions(archive.data):
         yield "not the data in persistent volumes: use mesosctl volume export"
     elif apps := sorted({volume.app for volume in find_omitted_volumes(archive)}.difference(explained)):
@@ -270,6 +290,7 @@ def restore(
             apps_view = RestoreAppsView(session, file, archive)
             return session.perform(apps_operation, apps_view, yes=yes, dry_run=dry_run, accepted=accept)
 
+    # The old cluster's users and Docker registry logins are not restored. The plan only needs their names.
     logins = OldLogins(
         users=control_machine.list_user_names(archive), registries=control_machine.list_registry_names(archive)
     )
@@ -299,6 +320,7 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         archive, replaced = self.archive, self.replaced
         if plan.resumed:
             echo("This will continue a restore that was interrupted.")
+        # An earlier restore has already done everything except filling the volumes.
         if plan.only_fills:
             lines = [*_describe_volume_fates(plan.filled, plan, replaced)]
         else:
@@ -316,13 +338,12 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         echo(f"Restored {apps}{volumes}. Next: mesosctl app list, mesosctl verify")
 
     def document(self, plan: RestorePlan | None, outcome: Restored | None) -> Fields:
-        """Return the JSON document: the backup's contents and, once there is a plan, what the restore changes or
-        loses.
-        """
+        """Return the JSON document: the backup's contents, and what the restore changes or loses if there is a plan."""
         fields = contents_document(self.file, self.archive) | {"tasks": dict(trees.count_running_tasks(self.data))}
 
         if plan:
-            # `arrival` is set only if the backup is adapted to another kind of Mesos.
+            # Both the plan and the outcome list the empty and the filled volumes. The outcome's lists are the final
+            # ones.
             latest, arrival = outcome or plan, plan.arrival
             fields |= {
                 **build_losses_document(plan.losses),
@@ -362,7 +383,10 @@ def _describe_cluster_data(data: Data) -> Iterator[str]:
 
 
 def _describe_replaced_data(volume: SavedVolume, plan: RestorePlan) -> str:
-    """Return what will happen to an app's current data when a saved volume replaces it, as the end of a sentence."""
+    """Return what will happen to an app's current data when a saved volume replaces it, as the end of a sentence.
+
+    `TOO_FULL` says that the data may be deleted at once, because the disk has no room for a trash.
+    """
     if not plan.has_trash:
         return "will be set aside"
     if not plan.trash_keeps_replaced(volume.app):
@@ -383,6 +407,8 @@ def _describe_volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, re
             fate = "will be filled before the app starts"
         warning = ", which was read while its task ran," if volume.is_live else ""
         yield f"{_describe_volume(volume)}{warning} {fate}"
+
+    # Agents without a trash set the old contents of a replaced volume aside.
     for host, place in plan.previous:
         yield f"the current data on {host} will be kept in {printable(place)}"
     yield from map(format_endangered_entry, plan.cost.endangered)
@@ -391,8 +417,8 @@ def _describe_volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, re
 def _describe_arrival(arrival: Arrival) -> Iterator[str]:
     """Yield the lines about restoring into another kind of Mesos, such as Apache's.
 
-    Lost features and gained rights are not listed here. The user has to accept them with `--accept`, and all accepted
-    refusals are already printed when the operation runs.
+    Lost features and gained rights are not listed here. The user has to accept them with `--accept`, and the operation
+    itself prints everything that was accepted in that way.
     """
     if arrival.suspended:
         yield f"{', '.join(arrival.suspended)}: will be scaled to 0 until you apply a corrected definition"
@@ -405,6 +431,7 @@ def _describe_arrival(arrival: Arrival) -> Iterator[str]:
 
 def _describe_restore_plan(data: Data, plan: RestorePlan) -> Iterator[str]:
     """Yield the lines that say what a full restore will do to the cluster's present data, tasks and services."""
+    # `plan.others` has the znodes of other programs that the cluster lacks. Only those are restored.
     if kept := [name for name in trees.list_other_trees(data) if name not in plan.others]:
         yield f"of these, {list_some(kept, 'in all')} already exist and will be left unchanged"
     if plan.lost:

@@ -57,10 +57,10 @@ def read_new_passphrase(reference: str | None) -> Secret:
 
 
 def open_backup(file: Path, reference: str | None) -> tuple[Contents, Secret]:
-    """Decrypt a backup file, and return its contents and its passphrase.
+    """Decrypt a backup file, and return its contents and its passphrase. `reference` is the value of `--passphrase`.
 
-    Print a note if the backup is partial, or if an earlier file was kept next to it. Raise RefusedError if the file
-    cannot be opened, and UsageError if no passphrase can be obtained.
+    Print a note if the backup is partial. Also print one if an older backup that this file replaced was kept next to
+    it. Raise RefusedError if the file cannot be opened, and UsageError if no passphrase can be obtained.
     """
     data = sealed.read(file)
     passphrase = _read_passphrase(reference, twice=False)
@@ -84,7 +84,7 @@ def contents_document(file: Path, archive: Contents) -> Fields:
         "state": [*archive.state],
     }
 
-    # Only a backup has the cluster's data. A file from `state export` does not.
+    # Only a backup has the cluster's data from ZooKeeper, which `trees` reads. A file from `state export` does not.
     if archive.data:
         from mesosctl.operations.backup import trees
         from mesosctl.operations.backup.instances import find_omitted_volumes
@@ -135,6 +135,9 @@ class SaveView(View[S, BackupWritten]):
         echo(f"Wrote {self.file} ({format_size(outcome.size)}). {self.next_step}")
 
     def document(self, plan: S | None, outcome: BackupWritten | None) -> Fields:
+        """Return the JSON fields for the file. Those of a backup include the `pauses` for which instances were
+        stopped.
+        """
         if not plan:
             return {}
         return {
