@@ -96,7 +96,7 @@ class ApplyView(AppsView[ApplyPlan]):
         """Return the fields for --output: those of the apps, plus the jobs and Marathon's findings about them."""
         document = super().document(plan, outcome)
         if plan and plan.jobs:
-            document["jobs"] = self._jobs.document(plan.jobs, None)["jobs"]
+            document["jobs"] = self._jobs.document(plan.jobs, outcome=None)["jobs"]
             document["findings"] = [*build_findings_document(plan.verdict), *build_findings_document(plan.jobs.verdict)]
         return document
 

@@ -55,7 +55,8 @@ class DestroyView(AppsView[DestroyPlan]):
         If the groups to destroy contain no app or pod, the groups themselves are printed.
         """
         if dry_run or not self.quiet:
-            for id in [change.id for change in plan.changes] or plan.groups:
+            app_ids = [change.id for change in plan.changes]
+            for id in app_ids or plan.groups:
                 echo(f"{id} {will(dry_run)} be destroyed", escape=True)
                 show_consequences(plan.verdict, id, dry_run=dry_run)
 

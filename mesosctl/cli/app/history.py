@@ -56,11 +56,15 @@ def _show_history(past: AppPast) -> None:
 
 def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
     """Yield the table rows of one version. The first has all columns, and each further row only a changed field."""
+    # `now` is the field's value in the preceding version, and `wanted` its value in this one.
     lines = [
         f"{change.field}: {' → '.join(format_contrast(change.now, change.wanted))}" for change in version.differences
     ]
     if len(lines) > MOST_DIFFERENCES:
-        lines[MOST_DIFFERENCES - 1 :] = [f"and {len(lines) - MOST_DIFFERENCES + 1} more fields"]
+        shown = MOST_DIFFERENCES - 1
+        lines[shown:] = [f"and {len(lines) - shown} more fields"]
+
+    # `version.change` is a word such as `created` or `restarted`, or "" if the preceding version is no longer stored.
     if not lines or version.change == "rolled-back":
         lines.insert(0, version.change.replace("-", " ") or "oldest stored version")
 
@@ -70,8 +74,8 @@ def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
 
 
 def _make_event_row(event: EventAnswer) -> tuple[str, ...]:
-    is_host_missing = event.host and event.host not in event.message
-    message = f"{event.message} on {event.host}" if is_host_missing else event.message
+    message_lacks_host = event.host and event.host not in event.message
+    message = f"{event.message} on {event.host}" if message_lacks_host else event.message
     return event.time, format_age(event.time), event.by or "-", message
 
 

@@ -18,6 +18,8 @@ from mesosctl.inspection.apps.listing import ListedApp, list_apps
 from mesosctl.support.text import plural, printable
 
 _HEADING = ("ID", "STATUS", "INSTANCES", "HEALTHY", "CPUS", "MEM", "RUNS")
+_COLUMN_GAP = 2
+_MIN_COMMAND_WIDTH = 20
 
 
 @click.command("list")
@@ -42,9 +44,12 @@ def _show_apps(apps: Sequence[ListedApp]) -> None:
 
     apps = sorted(apps, key=lambda app: app.state.id)
     rows = [_HEADING, *map(_make_row, apps)]
+
     # Shorten the last column, the command, so that each row fits on one line.
-    other_columns_width = sum(max(len(row[column]) for row in rows) + 2 for column in range(len(_HEADING) - 1))
-    room = max(shutil.get_terminal_size((120, 40)).columns - other_columns_width, 20)
+    other_columns = range(len(_HEADING) - 1)
+    other_columns_width = sum(max(len(row[column]) for row in rows) + _COLUMN_GAP for column in other_columns)
+    terminal_width = shutil.get_terminal_size(fallback=(120, 40)).columns
+    room = max(terminal_width - other_columns_width, _MIN_COMMAND_WIDTH)
     print_table([(*row[:-1], _truncate(printable(row[-1]), room)) for row in rows])
 
     if notes := [_make_note(app) for app in apps if app.state.cause or app.state.progress]:

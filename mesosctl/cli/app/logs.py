@@ -101,5 +101,6 @@ def _print_lines(items: Iterable[LogLines | MesosctlError]) -> None:
 def _make_label(lines: LogLines) -> str:
     """Return the prefix that identifies a task. It is red for a crashed task, and otherwise coloured by the id."""
     source = lines.source
-    colour = "red" if source.crashed else COLOURS[sum(source.task.task.encode()) % len(COLOURS)]
+    task_id = source.task.task
+    colour = "red" if source.crashed else COLOURS[sum(task_id.encode()) % len(COLOURS)]
     return click.style(printable(f"{source.label} | "), fg=colour)

@@ -64,7 +64,10 @@ def run(
     """
     definitions = read_definitions_to_run(files, id=id, instances=instances, cmd=cmd, image=image, port=port)
     operation = RunApps(definitions=definitions, options=options, force=force, accepted=accepted, container_port=port)
-    view = RunView(quiet=quiet, port_hint="" if files or port else _make_port_hint(cmd, image))
+
+    # With a definition from a file, or with --port, the port of the program is known.
+    port_hint = "" if files or port else _make_port_hint(cmd, image)
+    view = RunView(quiet=quiet, port_hint=port_hint)
     return perform_on_marathon(operation, view, connection, dry_run=dry_run, quiet=quiet)
 
 

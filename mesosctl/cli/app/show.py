@@ -46,12 +46,9 @@ no known reason.
 def show(id: str, version: str | None, output: str, connection: ClusterConnection) -> None:
     """Show an app or a pod: its URLs, its instances and their addresses, what is wrong and why, and its definition."""
     if version is None:
-        render(
-            fetch_details(connection, id, with_output=output == "text"),
-            output,
-            text=_show_details,
-            document=_make_document,
-        )
+        # Only the text shows the last output of a failing instance, which takes a request to its agent.
+        details = fetch_details(connection, id, with_output=output == "text")
+        render(details, output, text=_show_details, document=_make_document)
     elif version == "all":
         render(
             list_version_names(connection, id),

@@ -42,12 +42,12 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
     command, and a second one raises KeyboardInterrupt. Raises MesosctlError.
     """
     # The handler of SIGWINCH writes to this pipe, to wake up the thread that waits for input.
-    resize_pipe, report_resize = os.pipe()
-    os.set_blocking(report_resize, False)
+    resize_reader, resize_writer = os.pipe()
+    os.set_blocking(resize_writer, False)
 
     def handle_resize() -> None:
         with suppress(BlockingIOError):
-            os.write(report_resize, b".")
+            os.write(resize_writer, b".")
 
     def handle_interrupt() -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -58,7 +58,8 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
         def install_handler(number: signal.Signals, handler: Callable[[], object]) -> None:
             """Handle a signal until the session ends, unless it is being ignored, as SIGHUP is under nohup."""
             if signal.getsignal(number) != signal.SIG_IGN:
-                restore.callback(signal.signal, number, signal.signal(number, lambda *_: handler()))
+                previous_handler = signal.signal(number, lambda *_: handler())
+                restore.callback(signal.signal, number, previous_handler)
 
         if terminal:
             install_handler(signal.SIGWINCH, handle_resize)
@@ -74,23 +75,23 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
             # TCSADRAIN keeps what the user has already typed.
             tty.setraw(_STDIN, termios.TCSADRAIN)
 
-        threading.Thread(target=session.feed, args=(_read_inputs(resize_pipe, terminal),), daemon=True).start()
+        threading.Thread(target=session.feed, args=(_read_inputs(resize_reader, terminal),), daemon=True).start()
         for is_stderr, data in session.output():
             _write_all(_STDERR if is_stderr else _STDOUT, data)
     return session.exit_code()
 
 
-def _read_inputs(resize_pipe: int, terminal: bool) -> Iterator[Input]:
+def _read_inputs(resize_reader: int, terminal: bool) -> Iterator[Input]:
     """Yield what to send to the command: bytes from standard input, a new window size, or None as a heartbeat.
 
     Empty bytes mean the end of the input. With a terminal, sizes and heartbeats continue after that end.
     `resize_reader` is a pipe that becomes readable when the window has been resized.
     """
-    sources = [_STDIN, resize_pipe]
+    sources = [_STDIN, resize_reader]
     while terminal or _STDIN in sources:
         ready, _, _ = select.select(sources, [], [], _HEARTBEAT_SECONDS)
-        if resize_pipe in ready:
-            os.read(resize_pipe, _CHUNK_BYTES)
+        if resize_reader in ready:
+            os.read(resize_reader, _CHUNK_BYTES)
             yield _get_terminal_size()
         if _STDIN in ready:
             try:
@@ -111,7 +112,8 @@ def _write_all(descriptor: int, data: bytes) -> None:
     """Write all of `data`, waiting if the descriptor is non-blocking and full."""
     while data:
         try:
-            data = data[os.write(descriptor, data) :]
+            written = os.write(descriptor, data)
+            data = data[written:]
         except BlockingIOError:
             select.select([], [descriptor], [])
 

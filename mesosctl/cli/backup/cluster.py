@@ -118,7 +118,7 @@ def backup(
 
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo), uses_proxy=False)
     # Check the target file first, so that a mistake shows before any host is contacted.
-    replaces = saving.check_target(file)
+    replaces_file = saving.check_target(file)
 
     # Learn what other operators' machines have changed, so that the saved keys and settings are current.
     session.catch_up()
@@ -140,7 +140,7 @@ def backup(
         selection=selection,
         stops=not no_stop,
         copies_locally=not no_local_copy,
-        replaces=replaces,
+        replaces=replaces_file,
         meter=show_transfer_progress,
     )
     view = SaveVolumesView(file, lambda plan: [*content_lines, *_describe_volume_plan(plan)], AFTER_BACKUP, operation)
@@ -257,7 +257,7 @@ def restore(
     if not all(name.strip() for name in apps):
         raise UsageError("--app is empty", fix="give the id of an app, pod or group; / selects all")
 
-    archive, secret = open_backup(file, passphrase)
+    archive, file_passphrase = open_backup(file, passphrase)
     with reporting_errors(lambda: contents_document(file, archive)):
         if archive.data is None:
             raise RefusedError(
@@ -267,10 +267,12 @@ def restore(
             )
         session, data = Session(inventory, options), archive.data
 
-    saved = None
+    saved_volumes = None
     if archive.volumes:
-        streams = sealed.Streams(file, secret, len(archive.volumes))
-        saved = SavedData(archive.volumes, streams, instances.format_hold_reason(archive.made), show_transfer_progress)
+        streams = sealed.Streams(file, file_passphrase, len(archive.volumes))  # the encrypted data of each volume
+        # Marathon keeps an instance stopped, with this reason, until its volumes have been filled.
+        hold_reason = instances.format_hold_reason(archive.made)
+        saved_volumes = SavedData(archive.volumes, streams, hold_reason, meter=show_transfer_progress)
 
     # With --app, restore only those apps. Otherwise restore the whole cluster, further below.
     if apps:
@@ -283,7 +285,7 @@ def restore(
                 selection=apps,
                 replaced=["/" if name == OF_EACH_APP else name for name in replaced],
                 keys=secret_keys.extract_keys(archive),
-                saved=saved,
+                saved=saved_volumes,
                 registries=control_machine.list_registry_names(archive),
                 emit=progress.show_event,
             )
@@ -298,7 +300,7 @@ def restore(
         data=data,
         made=archive.when,
         keys=secret_keys.extract_keys(archive),
-        saved=saved,
+        saved=saved_volumes,
         unsaved=archive.unsaved,
         replaced=replaced,
         logins=logins,
@@ -409,8 +411,8 @@ def _describe_volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, re
         yield f"{_describe_volume(volume)}{warning} {fate}"
 
     # Agents without a trash set the old contents of a replaced volume aside.
-    for host, place in plan.previous:
-        yield f"the current data on {host} will be kept in {printable(place)}"
+    for host, path in plan.previous:
+        yield f"the current data on {host} will be kept in {printable(path)}"
     yield from map(format_endangered_entry, plan.cost.endangered)
 
 

@@ -62,14 +62,14 @@ def open_backup(file: Path, reference: str | None) -> tuple[Contents, Secret]:
     Print a note if the backup is partial. Also print one if an older backup that this file replaced was kept next to
     it. Raise RefusedError if the file cannot be opened, and UsageError if no passphrase can be obtained.
     """
-    data = sealed.read(file)
+    encrypted = sealed.read(file)
     passphrase = _read_passphrase(reference, twice=False)
-    archive = contents.read(data, passphrase, file)
+    archive = contents.read(encrypted, passphrase, file)
 
     if apps := sorted({instance.app for instance in archive.unsaved}):
         echo(f"note: {file} is a partial backup, and lacks data of {printable(list_some(apps, 'in all'))}", err=True)
-    if kept := previous.list_kept_backups(file):
-        echo(f"note: an earlier file was kept because it may hold more: {kept[-1]}", err=True)
+    if older_backups := previous.list_kept_backups(file):
+        echo(f"note: an earlier file was kept because it may hold more: {older_backups[-1]}", err=True)
     return archive, passphrase
 
 
@@ -140,13 +140,17 @@ class SaveView(View[S, BackupWritten]):
         """
         if not plan:
             return {}
-        return {
+
+        # If the backup had to end early, the outcome has less than was planned.
+        fields: Fields = {
             **contents_document(self.file, (outcome or plan).contents),
             "replaces": plan.replaces,
             "bytes": outcome.size if outcome else None,
             "kept": str(outcome.kept.path) if outcome and outcome.kept else None,
-            **({"pauses": list(map(asdict, outcome.pauses if outcome else ()))} if plan.contents.data else {}),
         }
+        if plan.contents.data:
+            fields["pauses"] = [asdict(pause) for pause in outcome.pauses] if outcome else []
+        return fields
 
 
 def format_size(count: int) -> str:
