@@ -51,7 +51,11 @@ class OfferAcceptor:
         self._offers = offers
         self._tasks = tasks
         self._shared = NOTHING
-        """The shared volumes in the offers of the current ACCEPT. Its tasks may use further copies of them."""
+        """The shared volumes in the offers of the current ACCEPT, including those that its operations have created.
+
+        Several tasks can use a shared volume at once, and Mesos counts one *copy* of it for each. An offer contains one
+        copy, but the tasks of the ACCEPT may use more.
+        """
 
     def accept(self, framework: Framework, call: Call.Accept) -> None:
         """Use up the offers, perform the call's operations on them, and free the resources that remain.
@@ -170,7 +174,7 @@ class OfferAcceptor:
         return (needed - left).filter(lambda kind: bool(self._shared.filter(lambda offered: offered == kind)))
 
     def _check_run_permission(self, framework: Framework, task: TaskInfo) -> str | None:
-        """Return an error message if the framework may not run tasks as one of this task's users, otherwise None."""
+        """Return an error message if the task would run as a user that the framework may not use, otherwise None."""
         permit = self._state.permit(framework.info)
         refused = [user for user in users_of_task(task, framework.info) if not permit.allows("run_tasks", user)]
         return f"Not authorized to launch as user '{refused[0]}'" if refused else None
@@ -270,8 +274,8 @@ def _is_new_executor(executor: ExecutorInfo | None, framework: Framework, agent:
 def set_allocation_role(operation: Offer.Operation, role: str) -> Offer.Operation:
     """Return the operation with `allocation_info` set in all its resources, to the role of its offers.
 
-    Frameworks without the MULTI_ROLE capability always omit that field, and others may. A role that a framework has set
-    is not changed.
+    Frameworks without the MULTI_ROLE capability always omit that field, and other frameworks may omit it. A role that a
+    framework has set is not changed.
     """
 
     def set_role_in_all(resources: Iterable[Resource]) -> tuple[Resource, ...]:

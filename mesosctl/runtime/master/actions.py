@@ -49,14 +49,17 @@ class CloseAgent(NamedTuple):
 class ProbeHost(NamedTuple):
     """Find out whether an agent's host is alive, and pass a `HostAnswer` to the `Master`.
 
-    The answer must arrive within one round of `host_watch.py`.
+    The answer must arrive before the next round of probes, which `host_watch.py` schedules.
     """
 
     agent_id: str
     ip: str
     port: int
     stream: str | None
-    """The agent's stream. If the host has acknowledged everything sent on it, no connection to the port is needed."""
+    """The agent's stream, if it has one.
+
+    If the host's TCP stack has acknowledged everything sent on the stream, no connection to the port is needed.
+    """
 
 
 class HostAnswer(Enum):

@@ -53,7 +53,8 @@ def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) ->
     state = server.master.state
 
     async def handle_proxy_request(request: web.Request) -> web.StreamResponse:
-        # The agent writes the audit log for whatever the request changes.
+        # The master's audit log records this request only if it is refused. The agent logs whatever the request
+        # changes.
         describe(request, changes=False)
         agent = state.agents.get(request.match_info["id"])
         if agent is None:
@@ -89,7 +90,8 @@ async def _forward_request(
 ) -> web.StreamResponse:
     """Send the request to the agent with these headers, and stream its response back to the client.
 
-    Raise a Refusal with status 502 if the agent cannot be reached, or rejects the master's token.
+    `choice` decides between TLS and plain HTTP. Raise a Refusal with status 502 if the agent cannot be reached, or
+    rejects the master's token.
     """
     hostname = agent.info.hostname
     url = URL(f"http://{agent.pid.partition('@')[2]}/{request.match_info.get('path', 'api/v1')}")
@@ -157,5 +159,6 @@ async def ask_agent(
         except aiohttp.ClientConnectorError:
             raise
         except aiohttp.ClientError:
+            # `record_failure` returns whether another try may use the other protocol, which is so at most once.
             if is_stream or not choice.record_failure():
                 raise

@@ -1,10 +1,13 @@
 """Updates the Mesos master's records of tasks and executors from what an agent reports when it registers.
 
-The agent is always right. Tasks that it no longer has are reported to their frameworks as ended, and tasks that the
-master did not know are added. Those occur after a master failover, or when an unreachable agent returns.
+The agent is always right. Tasks that it no longer has are reported to their frameworks as ended. Tasks that the master
+did not know are added, which happens after a master failover, or when an unreachable agent returns.
 
 After a failover, agents are also the only ones that remember the tasks and frameworks that ended before. They report
 these separately, as their *history*.
+
+A task's `told` is the status that was last sent to its framework. `recover=False` keeps the resources of a removed task
+or executor from being returned to the allocator.
 """
 
 from __future__ import annotations
@@ -63,10 +66,11 @@ class AgentReconciler:
     def _find_or_recover_framework(
         self, agent: RegisteredAgent, framework_id: str, infos: dict[str, FrameworkInfo]
     ) -> Framework | None:
-        """Return the framework of a task or executor that the agent runs, recovering it if the master lacks it.
+        """Return the framework of a task or executor that the agent runs.
 
-        Return None if the framework has completed or the agent has not described it. If it has completed, the agent is
-        told to shut it down.
+        If the master does not know the framework, it is recreated from the agent's description in `infos`. Return None
+        if there is no such description, or if the framework has completed. In the second case, the agent is told to
+        shut the framework down.
         """
         if framework := self._state.frameworks.get(framework_id):
             return framework
@@ -150,7 +154,7 @@ class AgentReconciler:
         )
         self._tasks.add(framework, agent, task)
 
-        # If the agent was lost before or during a failover, this master has not known the task. The framework must
+        # If the agent was lost before or during a failover, this master has never known the task. The framework must
         # still hear of it, or the task would run beside its replacement until the next reconciliation.
         if unreachable_task or was_unreachable:
             status = self._state.make_status(
@@ -162,7 +166,7 @@ class AgentReconciler:
                 "Unreachable agent re-registered",
             )
             status = replace(status, healthy=running.status.healthy)
-            # A scheduler acts on the first update about a task's end, so this one must already give the cause.
+            # A scheduler acts on the first update about a task's end, so this update must already give the cause.
             if task.state in TERMINAL:
                 status = replace(status, message=running.status.message or status.message, labels=running.status.labels)
             self._state.send_status_update(framework, status)
@@ -173,6 +177,7 @@ class AgentReconciler:
 
         The master's usual limits apply: `max_completed_frameworks` and `max_completed_tasks_per_framework`.
         """
+        # `over` lists the frameworks that a master has shut down.
         for info in message.over:
             self._frameworks.recover_completed(info)
 

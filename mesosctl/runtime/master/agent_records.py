@@ -24,7 +24,10 @@ class AgentRecord(Struct, frozen=True, omit_defaults=True):
     registered: float = field(name="registered")
     unreachable: float | None = field(name="unreachable", default=None)
     answers_probes: bool = field(name="answers_probes", default=False)
-    """Whether a master's probes have reached the agent's port, so that a firewall cannot explain their failure."""
+    """Whether a master's probe of the agent's port has ever been answered.
+
+    If so, no firewall blocks the probes, and a later silence means that the host is lost.
+    """
 
 
 AGENTS = RecordKind("agents", AgentRecord)

@@ -1,9 +1,13 @@
 """Decides when a scheduled job is due, even if the system's clock jumps forwards or backwards.
 
-A *planned time* is a moment at which the job's cron schedule calls for a run. `job_runner.py` calls these pure
-functions, which rely on two fields of the job's state. `planned_until` is the time up to which the schedule has been
-processed. It follows the clock backwards too, so that a clock that was a year ahead does not silence a job for a year.
-`spent` has periods that cover all planned times that were used. It never shrinks, so no planned time is used twice.
+A *planned time* is a moment at which the job's cron schedule calls for a run. It is *spent* once it has had its turn:
+it started a run, or was skipped because the previous run was still active. `job_runner.py` calls these pure functions,
+which rely on two fields of the job's state:
+
+- `planned_until` is the time up to which the schedule has been processed. It follows the clock backwards too, so that a
+  clock that was a year ahead does not silence a job for a year.
+- `spent` is a list of intervals, each as its first and last time, that contain all spent times. Nothing is ever removed
+  from them, so no planned time starts a second run after the clock was set back.
 """
 
 from __future__ import annotations
@@ -17,13 +21,13 @@ from mesosctl.runtime.marathon.core.job_structs import JobState, MissedRuns
 from mesosctl.shared.marathon_model.job import JobSchedule
 
 _MOST_COUNTED = 1000
-"""The most missed times that are counted in one call."""
+"""The largest number of missed times that are counted in one call."""
 _MOST_PERIODS = 8
 _MOST_MISSED = 10
 
 
 def find_next_time(schedule: JobSchedule, state: JobState) -> float:
-    """Return the next planned time that has not been used yet."""
+    """Return the first planned time after `planned_until` that is not in a spent interval."""
     at = cron.next_time(schedule, state.planned_until)
     for first, last in state.spent:
         if first <= at <= last:
@@ -61,10 +65,11 @@ def with_missed(state: JobState, planned_at: float, reason: str, count: int = 1)
 
 
 def _add_spent_time(periods: tuple[tuple[float, float], ...], at: float) -> tuple[tuple[float, float], ...]:
-    """Return the periods with one more used time.
+    """Return the spent intervals with one more, which consists only of the time `at`.
 
-    If there are then too many, the two closest periods are merged. In this way the large gap left by a jump of the
-    clock stays open.
+    If there are then too many, the two closest intervals are merged, and the times between them count as spent too. A
+    clock that was far ahead leaves a large gap between two intervals. That gap is merged last, because the planned
+    times in it are still to come.
     """
     ordered = sorted([*periods, (at, at)])
     if len(ordered) > _MOST_PERIODS:

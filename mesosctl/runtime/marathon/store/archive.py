@@ -3,10 +3,12 @@
 `Archive` is built from all stored values (see `records.py` for their keys). It gives a new leader its snapshot, and
 gives the API old versions of apps, pods and groups. It does no I/O; `writer.py` does that.
 
-The tree of groups is stored as flat tables of its current state, plus one *change* for each version of the root. An
-earlier tree is rebuilt by undoing changes. Each version of an app or a pod is stored once, as a *definition*. The last
-`max_versions` changes and the last `max_versions` definitions of each app are kept, together with everything that
-these, the instances and the running deployments refer to.
+The tree of groups is stored as flat tables of its current state, plus one *change* (a `TreeChange`) for each version of
+the root group. An earlier tree is rebuilt by undoing changes. An *item* is an app or a pod. Each version of an item is
+stored once, as a *definition*, under a key such as `app:<id>@<version>`.
+
+The last `max_versions` changes and the last `max_versions` definitions of each item are kept. So is everything that
+those changes, the instances and the running deployments refer to.
 """
 
 from __future__ import annotations
@@ -140,7 +142,9 @@ class Archive:
         return {records.SUBSCRIBERS: encode_value(urls)}
 
     def record(self, changes: Sequence[StateChange]) -> Values:
-        """Apply these changes to the archive, and return the values that must be written for them."""
+        """Apply these changes of Marathon's state to the archive, and return the values that must be written for
+        them.
+        """
         values: Values = {}
 
         for change in changes:
@@ -327,8 +331,8 @@ class Archive:
     def _forget_changes(self, values: Values) -> None:
         """Remove the changes beyond the last `max_versions`.
 
-        The trees with which a running deployment begins and ends must stay readable. So an old change that is needed to
-        reach one of them is merged into its successor instead.
+        The trees with which a running deployment begins and ends must stay readable. So an old change that must be
+        undone to reach such a tree is merged into its successor instead of being removed.
         """
         needed = {
             version for deployment in self._deployments.values() for version in (deployment.original, deployment.target)
@@ -347,8 +351,8 @@ class Archive:
     def _merge_changes(self, version: str, following: str, values: Values) -> None:
         """Merge a change into the following one, unless the result would be too large.
 
-        This drops the versions in between, so that a stuck deployment does not keep old definitions of other apps
-        alive.
+        The tree between the two changes can then no longer be rebuilt. In return, a stuck deployment does not keep old
+        definitions of other apps in the store.
         """
         later = self._changes[following]
         merged = merge_changes(self._changes[version], later)
@@ -372,7 +376,7 @@ class Archive:
     def _forget_definitions(self, items: Iterable[str], values: Values) -> None:
         """Delete the definitions of these apps and pods that are too old and that nothing refers to.
 
-        `items` are keys without a version. Of an app that has been removed, no version is kept for its own sake.
+        `items` are keys without a version. If an item has been removed, all its definitions count as too old.
         """
         for item in items:
             versions = self._versions.get(item, [])
@@ -493,7 +497,10 @@ class Archive:
 
 
 def _without_details(stored: StoredInstance) -> StoredInstance:
-    """Return the instance without its statuses' `data` and with shortened messages. Executors choose their size."""
+    """Return a smaller form of the instance: the statuses of its tasks lose their `data`, and long messages are cut.
+
+    These are the two fields whose size an executor chooses.
+    """
 
     def shorten(task: InstanceTask) -> InstanceTask:
         if task.status is None:

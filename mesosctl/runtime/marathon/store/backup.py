@@ -62,6 +62,7 @@ def read_backup(path: str) -> dict[str, bytes]:
             if content is not None:
                 values[unquote(member.name)] = content.read()
 
+        # tarfile takes a truncated file for one that has ended, so check that the end mark is there.
         file.seek(tar.offset)
         if file.read(len(_END)) != _END:
             raise tarfile.ReadError(f"{path} is truncated or damaged")

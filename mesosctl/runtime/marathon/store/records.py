@@ -17,7 +17,8 @@ pods. It gets a new version with every change. The keys are:
     deployment:<id>        a deployment, which refers to its trees by the root's versions
     job:<id>               a job with its schedule
     job-state:<id>         a job's planned times, runs and history
-    jobs-current           a mark that is missing after a restore, as jobs may have run since their states were stored
+    jobs-current           a mark that the stored states of the jobs are up to date. A restore removes it, because
+                           jobs may have run since the backup was made.
 """
 
 from __future__ import annotations
@@ -98,19 +99,24 @@ class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
     app: tuple[str, str] = field(name="app")
     since: float = field(name="since")
+    """When `condition` last changed."""
     condition: Condition = field(name="condition")
     goal: Goal = field(name="goal")
     incarnation: int = field(name="incarnation")
+    """The number of the task that the instance has or is waiting for, counted from 1."""
     agent: TaskAgent | None = field(name="agent", default=None)
     task: InstanceTask | None = field(name="task", default=None)
     created: float = field(name="created", default=0.0)
     others: tuple[InstanceTask, ...] = field(name="others", default=())
+    """The tasks of a pod's second and later containers."""
     reservation: Reservation | None = field(name="reservation", default=None)
     pod: bool = field(name="pod", default=False)
     crashes: CrashSeries | None = field(name="crashes", default=None)
     hold: Hold | None = field(name="hold", default=None)
+    """Set while the instance is kept stopped for a client that reads or fills its volumes."""
     move: Relocation | None = field(name="move", default=None)
     spare: ReservationSite | None = field(name="spare", default=None)
+    """The second reservation of an instance that is moving to another agent."""
     hostname: str | None = field(name="hostname", default=None)
 
 
@@ -122,6 +128,7 @@ class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     target: str = field(name="target")
     steps: tuple[Step, ...] = field(name="steps")
     kills: dict[str, tuple[str, ...]] = field(name="kills", default={})
+    """The instances to kill first when an app is scaled down, by app id."""
 
 
 def to_stored_deployment(deployment: Deployment) -> StoredDeployment:

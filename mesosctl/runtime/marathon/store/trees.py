@@ -73,6 +73,7 @@ def merge_changes(first: TreeChange, second: TreeChange) -> TreeChange:
 
 def _merge_pairs(first: Mapping[str, tuple[T, T]], second: Mapping[str, tuple[T, T]]) -> dict[str, tuple[T, T]]:
     """Merge two consecutive maps of (old, new) pairs, leaving out the ids that end up unchanged."""
+    # For an id that is in both maps, take the old value from the first and the new value from the second.
     olds = {id: old for id, (old, _) in {**second, **first}.items()}
     news = {id: new for id, (_, new) in {**first, **second}.items()}
     return {id: (old, news[id]) for id, old in olds.items() if old != news[id]}

@@ -151,7 +151,7 @@ class Writer:
 
 
 def _rank_for_writing(entry: tuple[str, bytes | None]) -> tuple[bool, bool]:
-    """Return a sort key that puts definitions before what refers to them, and deletions last.
+    """Return a sort key that puts definitions of apps and pods before what refers to them, and deletions last.
 
     The order matters because a storage may write a large change in parts.
     """
