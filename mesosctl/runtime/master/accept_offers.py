@@ -71,7 +71,8 @@ class OfferAcceptor:
 
         offers = [self._state.offers[offer_id] for offer_id in ids]
         agent, role = self._state.agents[offers[0].agent_id], offers[0].role
-        left = self._shared = NOTHING
+        left = NOTHING
+        self._shared = NOTHING
         framework.counters["offers", "accepted"] += len(offers)
         for offer in offers:
             self._offers.remove(offer)
@@ -171,7 +172,9 @@ class OfferAcceptor:
         except ResourcesError:
             # Invalid resources are rejected later, by the validation.
             return NOTHING
-        return (needed - left).filter(lambda kind: bool(self._shared.filter(lambda offered: offered == kind)))
+        # Of the missing copies, keep those whose volume is among the offered ones.
+        missing = needed - left
+        return missing.filter(lambda volume: bool(self._shared.filter(lambda offered: offered == volume)))
 
     def _check_run_permission(self, framework: Framework, task: TaskInfo) -> str | None:
         """Return an error message if the task would run as a user that the framework may not use, otherwise None."""
@@ -185,9 +188,11 @@ class OfferAcceptor:
         """Record the tasks, and their executor if it is new. Return the resources that they take."""
         used = NOTHING
         if executor and _is_new_executor(executor, framework, agent):
-            share = compute_executor_resources(executor, framework, agent)
-            self._tasks.add_executor(framework, agent, MasterExecutor(executor, framework.id, agent.id, share))
-            used += share
+            executor_resources = compute_executor_resources(executor, framework, agent)
+            self._tasks.add_executor(
+                framework, agent, MasterExecutor(executor, framework.id, agent.id, executor_resources)
+            )
+            used += executor_resources
         for task in tasks:
             resources = resources_of(task.resources)
             executor_id = executor.executor_id.value if executor else None
@@ -221,7 +226,8 @@ class OfferAcceptor:
             return left
 
         self._state.allocator.update_allocation(framework.id, agent.id, resource_conversions)
-        result = sum((conversion.converted for conversion in resource_conversions), NOTHING).to_messages(framework.form)
+        new_resources = sum((conversion.converted for conversion in resource_conversions), NOTHING)
+        result = new_resources.to_messages(framework.form)
         self._operations.report_finished(framework, operation, agent, result)
         return converted
 

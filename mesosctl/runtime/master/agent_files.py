@@ -63,7 +63,9 @@ def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) ->
         headers: dict[str, str] = {
             name: request.headers[name] for name in _FORWARDED_REQUEST_HEADERS if name in request.headers
         }
-        login, key = login_of(request), server.delegation_keys.get(agent.stream or "")
+        # `login` is the authenticated user, and `key` signs the tokens for this agent.
+        login = login_of(request)
+        key = server.delegation_keys.get(agent.stream or "")
         if delegates and login and key:
             headers[hdrs.AUTHORIZATION] = delegation_header(key, login, request.remote)
         elif not delegates and hdrs.AUTHORIZATION in request.headers:
@@ -94,7 +96,9 @@ async def _forward_request(
     rejects the master's token.
     """
     hostname = agent.info.hostname
-    url = URL(f"http://{agent.pid.partition('@')[2]}/{request.match_info.get('path', 'api/v1')}")
+    # An agent's libprocess pid has the form `name@ip:port`.
+    _, _, address = agent.pid.partition("@")
+    url = URL(f"http://{address}/{request.match_info.get('path', 'api/v1')}")
     is_call = request.method == hdrs.METH_POST
 
     async with aiohttp.ClientSession(

@@ -40,9 +40,10 @@ class AgentReconciler:
         infos = {info.id.value: info for info in message.frameworks if info.id}
         ids = {task.framework_id.value for task in message.tasks}
         ids |= {executor.framework_id.value for executor in message.executors}
-        frameworks = set(
-            filter(None, (self._find_or_recover_framework(agent, framework_id, infos) for framework_id in sorted(ids)))
-        )
+        frameworks: set[Framework] = set()
+        for framework_id in sorted(ids):
+            if framework := self._find_or_recover_framework(agent, framework_id, infos):
+                frameworks.add(framework)
 
         self._remove_missing_executors(agent, message)
         for framework in frameworks:
@@ -57,8 +58,8 @@ class AgentReconciler:
     def _add_new_executors(
         self, agent: RegisteredAgent, framework: Framework, message: agent_protocol.Register
     ) -> None:
-        own = (report.executor for report in message.executors if report.framework_id == framework.framework_id)
-        for executor in own:
+        executors = (report.executor for report in message.executors if report.framework_id == framework.framework_id)
+        for executor in executors:
             if (framework.id, executor.executor_id.value) not in agent.executors:
                 record = MasterExecutor(executor, framework.id, agent.id, resources_of(executor.resources))
                 self._tasks.add_executor(framework, agent, record)
@@ -135,22 +136,22 @@ class AgentReconciler:
         framework.complete(task)
 
     def _add_reported_task(
-        self, framework: Framework, agent: RegisteredAgent, running: agent_protocol.RunningTask, was_unreachable: bool
+        self, framework: Framework, agent: RegisteredAgent, report: agent_protocol.RunningTask, was_unreachable: bool
     ) -> None:
         """Add a task that the master does not have as active, after a failover or the agent's return.
 
         If the task or its agent was unreachable, the framework gets a status update.
         """
-        unreachable_task = framework.unreachable.pop(running.task.task_id.value, None)
+        unreachable_task = framework.unreachable.pop(report.task.task_id.value, None)
         task = MasterTask(
-            running.task,
+            report.task,
             framework.id,
             agent.id,
-            running.executor_id.value if running.executor_id else None,
-            resources_of(running.task.resources),
-            state=running.status.state,
-            statuses=unreachable_task.statuses if unreachable_task else (replace(running.status, data=None),),
-            told=running.status,
+            report.executor_id.value if report.executor_id else None,
+            resources_of(report.task.resources),
+            state=report.status.state,
+            statuses=unreachable_task.statuses if unreachable_task else (replace(report.status, data=None),),
+            told=report.status,
         )
         self._tasks.add(framework, agent, task)
 
@@ -165,10 +166,10 @@ class AgentReconciler:
                 _Reason.REASON_AGENT_REREGISTERED,
                 "Unreachable agent re-registered",
             )
-            status = replace(status, healthy=running.status.healthy)
+            status = replace(status, healthy=report.status.healthy)
             # A scheduler acts on the first update about a task's end, so this update must already give the cause.
             if task.state in TERMINAL:
-                status = replace(status, message=running.status.message or status.message, labels=running.status.labels)
+                status = replace(status, message=report.status.message or status.message, labels=report.status.labels)
             self._state.send_status_update(framework, status)
             task.statuses += (status,)
 
@@ -197,7 +198,8 @@ class AgentReconciler:
         kept += tasks
         histories[framework_id] = kept
         while len(histories) > options.max_completed_frameworks:
-            del histories[next(iter(histories))]
+            least_recently_updated = next(iter(histories))
+            del histories[least_recently_updated]
 
 
 def _is_end_acknowledged(agent: RegisteredAgent, status: TaskStatus) -> bool:

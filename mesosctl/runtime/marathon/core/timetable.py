@@ -12,7 +12,7 @@ which rely on two fields of the job's state:
 
 from __future__ import annotations
 
-from itertools import islice, takewhile
+from itertools import islice, pairwise, takewhile
 
 from msgspec.structs import replace
 
@@ -41,12 +41,18 @@ def take_due_time(schedule: JobSchedule, state: JobState, now: float) -> tuple[J
     Only the latest due time can get a run, and only within its starting deadline and if the concurrency policy allows.
     All other due times are recorded as missed.
     """
-    passed = takewhile(lambda at: at > state.planned_until, cron.times_until(schedule, now))
+    newest_first = cron.times_until(schedule, now)
+    passed = takewhile(lambda at: at > state.planned_until, newest_first)
+    # The next planned time is always a candidate, even if the limit cuts off the oldest of the times that have passed.
     candidates = {*islice(passed, _MOST_COUNTED), find_next_time(schedule, state)}
     due = sorted(at for at in candidates if at <= now and not any(first <= at <= last for first, last in state.spent))
 
     state = replace(state, planned_until=now)
-    planned = due.pop() if due and now - due[-1] <= schedule.startingDeadlineSeconds else None
+    planned = None
+    if due and now - due[-1] <= schedule.startingDeadlineSeconds:
+        planned = due.pop()
+
+    # The times that are left in `due` get no run.
     if due:
         state = with_missed(state, due[-1], "no Marathon was leading, or the clock was set forward", len(due))
     if planned is None:
@@ -64,15 +70,18 @@ def with_missed(state: JobState, planned_at: float, reason: str, count: int = 1)
     return replace(state, missed=missed, missed_count=state.missed_count + count)
 
 
-def _add_spent_time(periods: tuple[tuple[float, float], ...], at: float) -> tuple[tuple[float, float], ...]:
+def _add_spent_time(intervals: tuple[tuple[float, float], ...], at: float) -> tuple[tuple[float, float], ...]:
     """Return the spent intervals with one more, which consists only of the time `at`.
 
     If there are then too many, the two closest intervals are merged, and the times between them count as spent too. A
     clock that was far ahead leaves a large gap between two intervals. That gap is merged last, because the planned
     times in it are still to come.
     """
-    ordered = sorted([*periods, (at, at)])
+    ordered = sorted([*intervals, (at, at)])
     if len(ordered) > _MOST_PERIODS:
-        index = min(range(len(ordered) - 1), key=lambda index: ordered[index + 1][0] - ordered[index][1])
-        ordered[index : index + 2] = [(ordered[index][0], ordered[index + 1][1])]
+        gaps = [next_first - last for (_, last), (next_first, _) in pairwise(ordered)]
+        index = gaps.index(min(gaps))
+        first, _ = ordered[index]
+        _, last = ordered[index + 1]
+        ordered[index : index + 2] = [(first, last)]
     return tuple(ordered)

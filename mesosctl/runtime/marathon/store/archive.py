@@ -187,7 +187,9 @@ class Archive:
         deployments = []
         for id, stored in self._deployments.items():
             for version in (stored.original, stored.target):
-                tables = None if version in trees else self._rebuild_tables(version)
+                if version in trees:
+                    continue
+                tables = self._rebuild_tables(version)
                 if tables is not None:
                     trees[version] = self._build_tree(tables, decoded)
             if stored.original in trees and stored.target in trees:
@@ -338,7 +340,10 @@ class Archive:
             version for deployment in self._deployments.values() for version in (deployment.original, deployment.target)
         }
         versions = list(self._changes)
-        for version, following in pairwise(versions[: max(0, len(versions) - self._max_versions) + 1]):
+        excess_count = max(0, len(versions) - self._max_versions)
+
+        # Go through the excess changes, oldest first, each with its successor.
+        for version, following in pairwise(versions[: excess_count + 1]):
             if version in needed:
                 continue
             is_oldest = version == next(iter(self._changes))
@@ -380,8 +385,9 @@ class Archive:
         """
         for item in items:
             versions = self._versions.get(item, [])
-            kept = self._max_versions if self._get_current_version(item) else 0
-            for version in versions[: max(0, len(versions) - kept)]:
+            keep_count = self._max_versions if self._get_current_version(item) else 0
+            too_old = versions[: max(0, len(versions) - keep_count)]
+            for version in too_old:
                 key = f"{item}@{version}"
                 if self._uses[key] <= 0 and version != self._get_current_version(item):
                     versions.remove(version)
@@ -441,6 +447,7 @@ class Archive:
         if failure is not None:
             self.failures[app_id] = failure
         elif self.failures.pop(app_id, None) is None:
+            # No failure is stored, so there is nothing to delete.
             return
         values[f"{records.FAILURE}{app_id}"] = _encode_unless_none(failure)
 
@@ -522,7 +529,8 @@ def _instance_key(stored: StoredInstance) -> str:
 
 def _item_key(stored: StoredInstance) -> str:
     """Return the key of the instance's app or pod, without a version."""
-    return f"{records.POD if stored.pod else records.APP}{stored.app[0]}"
+    id, _version = stored.app
+    return f"{records.POD if stored.pod else records.APP}{id}"
 
 
 def _list_item_keys(change: TreeChange) -> list[str]:
@@ -532,10 +540,8 @@ def _list_item_keys(change: TreeChange) -> list[str]:
 
 def _list_definition_keys(change: TreeChange) -> list[str]:
     """Return the keys of all definitions, old and new, that a change refers to."""
-    return [
-        records.definition_key(prefix, id, version)
-        for prefix, table in ((records.APP, change.apps), (records.POD, change.pods))
-        for id, versions in table.items()
-        for version in versions
-        if version is not None
-    ]
+    keys: list[str] = []
+    for prefix, table in ((records.APP, change.apps), (records.POD, change.pods)):
+        for id, old_and_new in table.items():
+            keys += (records.definition_key(prefix, id, version) for version in old_and_new if version is not None)
+    return keys

@@ -38,6 +38,7 @@ class JobArchive:
             case JobStateChanged(id, content):
                 key = JOB_STATE + id
             case _:
+                # A `JobsCurrent`, which marks the stored states of the jobs as up to date.
                 key, content = JOBS_CURRENT, True
 
         if content is None:
@@ -49,12 +50,10 @@ class JobArchive:
     def snapshot(self) -> StoredJobs:
         """Return all jobs and their states, decoded."""
         values = self._values.items()
-        return StoredJobs(
-            {key.removeprefix(JOB): decode_value(value, JobSpec) for key, value in values if key.startswith(JOB)},
-            {
-                key.removeprefix(JOB_STATE): decode_value(value, JobState)
-                for key, value in values
-                if key.startswith(JOB_STATE)
-            },
-            JOBS_CURRENT in self._values,
-        )
+        jobs = {key.removeprefix(JOB): decode_value(value, JobSpec) for key, value in values if key.startswith(JOB)}
+        states = {
+            key.removeprefix(JOB_STATE): decode_value(value, JobState)
+            for key, value in values
+            if key.startswith(JOB_STATE)
+        }
+        return StoredJobs(jobs, states, current=JOBS_CURRENT in self._values)

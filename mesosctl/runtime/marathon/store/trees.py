@@ -52,10 +52,11 @@ def diff_trees(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
     change = TreeChange(previous=old.version)
     added: list[App | Pod] = []
     for before, after in _pair_differing_groups(old, new):
-        nodes = _to_node(before), _to_node(after)
+        old_node, new_node = _to_node(before), _to_node(after)
+        # At least one of `before` and `after` exists. `new` only satisfies the type checker.
         id = (after or before or new).id
-        if nodes[0] != nodes[1]:
-            change.groups[id] = nodes
+        if old_node != new_node:
+            change.groups[id] = old_node, new_node
         added += _diff_items(before.apps if before else {}, after.apps if after else {}, change.apps)
         added += _diff_items(before.pods if before else {}, after.pods if after else {}, change.pods)
     return change, added
@@ -122,7 +123,8 @@ def _pair_differing_groups(old: Group | None, new: Group | None) -> Iterator[tup
     if old is new:
         return
     yield old, new
-    before, after = old.groups if old else {}, new.groups if new else {}
+    before = old.groups if old else {}
+    after = new.groups if new else {}
     for id in before.keys() | after.keys():
         yield from _pair_differing_groups(before.get(id), after.get(id))
 
@@ -134,9 +136,14 @@ def _diff_items(
     added = []
     for id in old.keys() | new.keys():
         before, after = old.get(id), new.get(id)
-        if before is after or (before and after and before.version == after.version):
+        if before is after:
             continue
-        changes[id] = before.version if before else None, after.version if after else None
+        old_version = before.version if before else None
+        new_version = after.version if after else None
+        if old_version == new_version:
+            continue
+
+        changes[id] = old_version, new_version
         if after:
             added.append(after)
     return added

@@ -59,9 +59,9 @@ class Writer:
 
     def check(self, changes: Sequence[StateChange]) -> None:
         """Check that the changes are small enough to be stored, and raise ValidationError if they are not."""
-        if self._max_value_bytes is not None and (
-            violations := [*find_size_violations(changes, self._max_value_bytes)]
-        ):
+        if self._max_value_bytes is None:
+            return
+        if violations := [*find_size_violations(changes, self._max_value_bytes)]:
             raise ValidationError(*violations)
 
     def persist(self, changes: Sequence[StateChange], then: Callable[[], None]) -> None:
@@ -110,8 +110,10 @@ class Writer:
                 log.info("Wrote a backup to %s", handover.backup)
             if handover.restore is not None:
                 backup_values = await asyncio.to_thread(read_backup, handover.restore)
+                # Jobs may have run since the backup was made, so drop the mark that their states are up to date.
                 backup_values.pop(records.JOBS_CURRENT, None)
-                self.archive, restored = self._validate_backup(backup_values, handover.restore), backup_values
+                self.archive = self._validate_backup(backup_values, handover.restore)
+                restored = backup_values
         except (OSError, tarfile.TarError, zlib.error, msgspec.MsgspecError, UnknownFormatError) as error:
             log.error("The backup or restore requested from the previous leader failed: %s", error)
 
@@ -121,7 +123,8 @@ class Writer:
             await self._storage.apply(
                 {records.HANDOVER: records.encode_value(records.Handover(restore=handover.restore))}
             )
-            changes: Values = {**dict.fromkeys(values.keys() - restored.keys()), **restored}
+            deletions: Values = dict.fromkeys(values.keys() - restored.keys())
+            changes: Values = {**deletions, **restored}
             await self._storage.apply(dict(sorted(changes.items(), key=_rank_for_writing)))
             log.info("Restored the backup %s", handover.restore)
 
@@ -156,4 +159,6 @@ def _rank_for_writing(entry: tuple[str, bytes | None]) -> tuple[bool, bool]:
     The order matters because a storage may write a large change in parts.
     """
     key, value = entry
-    return value is None, "@" not in key
+    is_deletion = value is None
+    is_definition = "@" in key
+    return is_deletion, not is_definition
