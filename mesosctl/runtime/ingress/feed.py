@@ -1,8 +1,11 @@
-"""Gets the routes that the ingress must serve from Marathon, by long-polling `/v2/ingress` on any of its hosts.
+"""Gets the routes that the ingress must serve, by long-polling `/v2/ingress` on any of Marathon's hosts.
 
-A "route" is one published port of an app, and its "upstreams" are the app's tasks. The feed selects the tasks that
-should get traffic, and resolves their agents' names to IP addresses. It also stores the latest routes on disk, so that
-the ingress can start while Marathon is down.
+The ingress is the HAProxy in front of Marathon's apps. A "route" is one published port of an app, and its "upstreams"
+are the app's tasks. `route_key` identifies a route as "app:port index". Each response has a "digest". The next request
+sends the digest back, and Marathon answers when its routes no longer match it.
+
+The feed selects the tasks that should get traffic, and resolves their agents' names to IP addresses. It also stores the
+latest routes on disk, so that the ingress can start while Marathon is down.
 """
 
 from __future__ import annotations
@@ -65,16 +68,22 @@ class FedRoutes(NamedTuple):
     unresolved: dict[str, list[Upstream]]
     """The upstreams whose agent's name could not be resolved, by `route_key`."""
     revisions: dict[str, RouteRevision] | None = None
-    """The revision of each route, to be sent back in reports. None unless the routes come from a Marathon that accepts
-    reports.
+    """The version of each route, which the ingress reports back to Marathon once it has applied the route.
+
+    None unless the routes come from a Marathon that accepts such reports.
     """
     local_tasks: LocalTasks = MappingProxyType({})
+    """The ids of the tasks on this host, each with the loopback addresses that its agent's name resolves to."""
     loopback_only: Mapping[str, Sequence[Upstream]] = MappingProxyType({})
     """The upstreams that were given a loopback address because they listen nowhere else, by `route_key`."""
 
 
 class RouteFeed(MarathonFollower):
-    """Keeps the current routes in `latest`, and sets the event `changed` whenever they change."""
+    """Keeps the current routes in `latest`, and sets the event `changed` whenever they change.
+
+    The base class finds a Marathon that answers, and calls `_poll` in a loop. `trouble` is the error message that
+    `mesosctl status` shows, or "".
+    """
 
     def __init__(self, settings: Callable[[], IngressSettings], changed: asyncio.Event) -> None:
         super().__init__(settings, "routes", _RETRY_SECONDS)
@@ -100,7 +109,7 @@ class RouteFeed(MarathonFollower):
         """Keep checking which tasks on this host listen only at a loopback address, and update `latest`.
 
         This has to poll. A task without a health check gets its route before it opens its port, and no event reports
-        when it does.
+        that the port has been opened.
         """
         while True:
             await asyncio.sleep(_LISTENERS_SECONDS)
@@ -118,7 +127,8 @@ class RouteFeed(MarathonFollower):
         """
         answer = await self._fetch_next_answer(session, url, "/v2/ingress", digest, _RoutesAnswer)
         if answer.routes is None:
-            # A task has moved to or from a loopback address since the routes were stored.
+            # Nothing has changed in Marathon. But a task may have moved to or from a loopback address since the routes
+            # were stored.
             if self.routes is not self._stored:
                 await self._store_routes()
             return answer.digest
@@ -166,6 +176,7 @@ class RouteFeed(MarathonFollower):
         return fed
 
     async def _store_routes(self) -> None:
+        # `work_dir` may have changed in the settings.
         self._file = Path(self._settings().work_dir) / self._file.name
         self._stored = self.routes
         try:

@@ -1,8 +1,13 @@
-"""Tests what HAProxy is serving, and turns the results into reports for Marathon and `mesosctl status`.
+"""Tests what the ingress's HAProxy is serving, and turns the results into reports for Marathon and `mesosctl status`.
 
 After each change, two kinds of tests run in the background. One requests each host name from HAProxy and checks the
-certificate and the backend (`proofs`). The other connects to each task from this host (`reachability`). A failure
-becomes a fault of the route, which is one published port of an app.
+certificate and the backend (`proofs`). The other connects to each task from this host (`reachability`).
+
+Words used here:
+- A *route* is one published port of an app, and its *upstreams* are the app's tasks.
+- A *fault* says why a route, or a part of it, is not served. A failed test becomes a fault.
+- The *plan* is what HAProxy has applied. `plan.fed` has the routes as they came from Marathon.
+- A *revision* identifies one version of a route. Reporting it tells Marathon that this version has been applied.
 """
 
 from __future__ import annotations
@@ -42,7 +47,7 @@ class IngressFindings:
     ) -> None:
         """Start testing the host names and tasks that are new in `plan`, which HAProxy has just applied.
 
-        Those that have already passed are tested again only if they are in `doubted_hosts` or `doubted_tasks`.
+        A name or task that has already passed is tested again only if it is in `doubted_hosts` or `doubted_tasks`.
         """
         self._served = served
         self._names.watch(set(served.names), doubted=[name for name in served.names if name.host in doubted_hosts])
@@ -52,6 +57,7 @@ class IngressFindings:
         self._tasks.watch(contacts, doubted=[contact for contact in contacts if contact.address in doubted_tasks])
 
     def stop(self) -> None:
+        """Cancel all tests."""
         self._names.watch(set())
         self._tasks.watch(set())
 
@@ -117,6 +123,8 @@ class IngressFindings:
             for route, faults in unreachable.items()
         ]
         outages += [f"{route.app}: {fault.message}" for route, fault in self._find_name_faults(plan)]
+        # The plan's faults with a host name mean that the HTTP or HTTPS port is occupied. That is a problem of the
+        # host.
         outages += [f"{route.app}: {fault.message}" for route, fault in plan.route_faults() if not fault.host_name]
 
         other_problems = [f"{app}: {note}" for app, notes in plan.fed.problems.items() for note in notes]
@@ -164,7 +172,8 @@ def _make_route_key(route: IngressRoute) -> str:
 def _find_routes_for_names(plan: ProxyPlan, names: Collection[ServedName]) -> Iterator[tuple[IngressRoute, ServedName]]:
     """Yield each served route that has one of `names`, with that name.
 
-    Several routes can have the same name if they belong to one deployment group.
+    Several routes can have the same name if they belong to one deployment group, such as the blue and the green version
+    of an app.
     """
     by_url = {(name.host, name.path): name for name in names}
     for route in plan.served if by_url else ():

@@ -1,6 +1,7 @@
 """Finds out whether a TCP port of this host is free, and if not, which program listens on it.
 
-The ingress uses this to leave out occupied ports before it reloads HAProxy, and to name the program in its message.
+The ingress (the HAProxy in front of the apps) uses this to keep occupied ports out of its configuration, and to name
+the other program in its error message.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ class _ListeningSocket(NamedTuple):
 
 
 def is_available(address: str) -> bool:
-    """Check whether this host can listen at `address`. It cannot at `::` if IPv6 is switched off."""
+    """Check whether this host can listen at `address`. The only address that can fail is `::`, if IPv6 is off."""
     return address != "::" or not _try_bind("::1", 0)
 
 

@@ -1,11 +1,12 @@
-"""Lets the ingress reach tasks on its own host that listen only at a loopback address.
+"""Lets the ingress (HAProxy) reach tasks on its own host that listen only at a loopback address.
 
-That happens on Debian to a command that binds to `$HOST`, because Debian resolves the host's name to 127.0.1.1. Such a
-task refuses connections at the host's real address, which the ingress normally uses. It is recognized by its listening
-socket. A test connection would not tell, because Docker's proxy accepts connections at every loopback address, even for
-a wrong container port.
+On Debian, a command that binds to `$HOST` listens only there, because Debian resolves the host's name to 127.0.1.1.
+Such a task refuses connections at the host's real address, which the ingress normally uses. The task is recognized by
+its listening socket. A test connection would not be reliable, because Docker's proxy accepts connections at every
+loopback address, even for a wrong container port.
 
-An "upstream" is a task behind a route, with its address and port.
+A "route" is one published port of an app, and `route_key` identifies it. An "upstream" is a task behind a route, with
+its address and port.
 """
 
 from __future__ import annotations

@@ -70,7 +70,7 @@ def read_host_names(chain: str) -> frozenset[str]:
 def is_usable(chain: str, name: str) -> bool:
     """Check whether OpenSSL can load a chain with its key, and whether the certificate lists `name`.
 
-    A certificate that HAProxy refuses would block every reload.
+    This check matters because a certificate that HAProxy cannot load would block every reload.
     """
     with _open_memory_file() as file:
         file.write(chain)

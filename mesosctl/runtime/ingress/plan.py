@@ -35,7 +35,7 @@ class ProxyLayout(NamedTuple):
 
 
 class ProxyPlan(NamedTuple):
-    """Everything that HAProxy should serve, and the reasons for what had to be left out."""
+    """Everything that HAProxy should serve, and the reasons for whatever it cannot serve."""
 
     settings: IngressSettings
     fed: FedRoutes
@@ -44,11 +44,15 @@ class ProxyPlan(NamedTuple):
     certificates: CertificateChoice
     backends: list[ProxyBackend]
     served: list[IngressRoute]
-    """The routes of `fed` whose tasks get traffic. In a deployment group, it may come through another app's backend."""
+    """The routes of `fed` whose tasks get traffic.
+
+    In a deployment group, such as the blue and the green version of an app, that traffic may come through another app's
+    backend.
+    """
     faults: dict[str, list[RouteFault]]
-    """Why a route or a part of it is left out, by `route_key`."""
+    """Why a route or a part of it cannot be served, by `route_key`."""
     troubles: list[str]
-    """Messages about other things that are left out: certificates, and the HTTP or HTTPS port."""
+    """Messages about other things that cannot be used: certificates, and the HTTP or HTTPS port."""
 
     @property
     def layout(self) -> ProxyLayout:

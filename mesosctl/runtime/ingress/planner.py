@@ -1,8 +1,12 @@
 """Decides what the ingress's HAProxy serves, from Marathon's routes and the host's settings.
 
-A "route" is one published port of an app, with its host names and its service port. Whatever cannot be served is left
-out of the plan and reported as a fault, so that everything else still works. That applies to a port that is in use or
-not allowed, and to a route or certificate that HAProxy refuses.
+A "route" is one published port of an app. Clients reach it by its host names at the "web ports" (HTTP and HTTPS), or at
+its own "service port". Each route gets a backend, whose "slots" are the `server` lines with its tasks. The apps of a
+"deployment group", such as a blue and a green version, may share host names and ports.
+
+Whatever cannot be served is left out of the plan and reported, so that everything else still works. That applies to a
+port that is in use or not allowed, and to a route or certificate that HAProxy refuses. A problem of one route is a
+"fault", and any other is a "trouble".
 """
 
 from __future__ import annotations
@@ -41,7 +45,7 @@ class Planner:
         """The other programs that occupy ports which the ingress needs, by port."""
 
     def make_plan(self, settings: IngressSettings, fed: FedRoutes, running: ProxyPlan | None) -> ProxyPlan:
-        """Return the plan for the routes in `fed`: ports, backends, certificates, and what had to be left out.
+        """Return the plan for the routes in `fed`, which come from Marathon.
 
         `running` is the plan that HAProxy serves now. Its ports do not count as occupied, and its tasks keep their
         server slots.
@@ -83,6 +87,7 @@ class Planner:
 
         A service port that is not available is removed. The route is None if HAProxy refuses it altogether.
         """
+        # `own_part` is the route without the host names and the port that another app of its group serves.
         servable = _replace(member.own_part, instances=0, upstreams=())
         faults = []
         if member.route.port and (fault := self._find_port_fault(settings, member.route.port, listening)):
@@ -108,7 +113,7 @@ class Planner:
     ) -> tuple[WebPorts, list[str]]:
         """Return the HTTP and HTTPS ports to listen on, and a message for each one that another program occupies.
 
-        If a newly configured port is occupied, the previous one in `current` stays open instead, if there is one.
+        If a newly configured port is occupied, the port in `current` that it should replace stays open instead.
         """
         configured = WebPorts(settings.http_port, settings.https_port if settings.has_https else None)
         ports, troubles = [], []
@@ -142,7 +147,8 @@ class Planner:
 
         files = list(filter(is_loadable, _read_certificates(settings.certificates, troubles)))
 
-        # Only a certificate file that can be used may keep ACME from ordering a certificate for its names.
+        # ACME orders no certificate for the names in the user's own files. A file that cannot be used must not have
+        # that effect, so remove it from that list.
         acme = settings.acme
         if acme:
             usable = {certificate.source for certificate in files}

@@ -1,8 +1,10 @@
 """Tests the ingress's host names as a client would, with a TLS handshake and a request to the running HAProxy.
 
-Each test request (a "probe") carries a secret token that HAProxy recognizes. After each change, the controller checks
-that every host name gets the right certificate and the right backend. HAProxy answers these probes itself, so no task
-is disturbed. The option `--probe` goes further, and also reaches one task behind each name.
+Each test request (a "probe") carries a secret token that HAProxy recognizes. After each change, the ingress checks that
+every host name gets the right certificate and the right backend. HAProxy answers these probes itself, so no task is
+disturbed. The ingress's option `--probe` goes further, and also reaches one task behind each name.
+
+A "route" is one published port of an app, and has one backend. `route_key` identifies it as "app:port index".
 """
 
 from __future__ import annotations
@@ -28,8 +30,9 @@ PROBE_HEADER, ROUTE_HEADER = "mesosctl-probe", "mesosctl-route"
 _ANSWER_SECONDS = 8.0
 _PARALLEL_PROBES = 32
 _PAUSES = (0.05, 0.5)
-"""The pauses before a failed probe is repeated. Just after a reload, HAProxy's old worker may still accept the
-connection.
+"""The pauses before a failed probe is repeated.
+
+Just after a reload, HAProxy's old worker may still accept the connection, and answer with the old configuration.
 """
 _LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
@@ -141,7 +144,7 @@ async def find_route_failure(served: ServedNames, name: ServedName) -> ProbeFail
 async def probe_all(served: ServedNames) -> list[dict[str, object]]:
     """Probe every name all the way to one of its tasks, and return a dict for each.
 
-    It has the fields of the `ServedName`, plus `fault` and `message`, which are empty on success.
+    The dict has the fields of the `ServedName`, plus `fault` and `message`, which are empty on success.
     """
     semaphore, routes_without_tasks = asyncio.Semaphore(_PARALLEL_PROBES), set(served.without_tasks)
 
@@ -186,6 +189,7 @@ async def _probe_task(served: ServedNames, name: ServedName) -> ProbeFailure | N
         status = (await _send_probe(served, port, name, ProbeDepth.TASK)).status
     except OSError as error:
         return ProbeFailure(ProofFault.TASK, f"no task answers at {name.url}: {_describe_error(error)}")
+    # HAProxy replaces any response of a task to a probe by 204. Another status is HAProxy's own error.
     return None if status == 204 else ProbeFailure(ProofFault.TASK, f"no task answers at {name.url}: status {status}")
 
 

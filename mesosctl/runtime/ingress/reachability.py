@@ -1,4 +1,4 @@
-"""Tests whether this ingress host can connect to a task, and whether the task speaks the expected protocol.
+"""Tests whether this ingress host (with HAProxy) can connect to a task, and whether the task speaks the right protocol.
 
 Marathon's health checks do not show that, because they take another path through the network. A failed test can make
 Marathon roll a release back, so the test is lenient: a task that accepts the connection but is slow or silent passes.
@@ -20,11 +20,12 @@ _CONNECT_SECONDS = 2.0
 _ANSWER_SECONDS = 1.0
 _MAX_READ_BYTES = 65536
 _EMPTY_SETTINGS = b"\0\0\0\x04\0\0\0\0\0"
+"""An HTTP/2 SETTINGS frame without settings. It consists only of a frame's header."""
 _HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + _EMPTY_SETTINGS
 _HTTP2_ANSWER = re.compile(rb"...[\x04\x07].\0\0\0\0", re.DOTALL)
 """Matches the header of an HTTP/2 SETTINGS or GOAWAY frame."""
 _USUAL_HTTP1_ANSWER = re.compile(rb"HTTP/1\.[01] (?!400)")
-"""Matches an HTTP/1 status line other than 400, which is what many TLS servers answer to plain HTTP."""
+"""Matches an HTTP/1 status line with any status but 400. Many TLS servers answer 400 to plain HTTP."""
 
 
 class TaskContact(NamedTuple):
@@ -82,9 +83,9 @@ async def _find_http1_error(contact: TaskContact) -> str | None:
 
 
 async def _exchange(address: TaskAddress, message: bytes, *, enough: int) -> bytes | None:
-    """Send `message` and return the reply, once it has `enough` bytes or the connection or the time has ended.
+    """Send `message`, and read the reply until it has `enough` bytes, the connection is closed, or time is up.
 
-    Returns None if the task stays silent. Raises OSError if the connection cannot be opened.
+    Returns None if the task stays silent until the timeout. Raises OSError if the connection cannot be opened.
     """
     async with asyncio.timeout(_CONNECT_SECONDS):
         reader, writer = await asyncio.open_connection(*address)

@@ -1,6 +1,6 @@
-"""Sends Marathon the report of what this ingress host serves.
+"""Sends Marathon the report of which apps and URLs this ingress host's HAProxy serves.
 
-It is sent at once after each change, and repeated regularly so that Marathon knows that the host is alive.
+The report is sent at once after each change, and repeated regularly so that Marathon knows that the host is alive.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from mesosctl.shared.marathon_model.answers.serving import REPORT_SECONDS, Ingre
 log = logging.getLogger(__name__)
 
 _PAUSE_SECONDS = 0.1
+"""The shortest time between two reports."""
 _TIMEOUT = aiohttp.ClientTimeout(total=REPORT_SECONDS)
 
 

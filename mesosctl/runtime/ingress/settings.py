@@ -1,7 +1,9 @@
-"""The settings of the ingress controller, and the functions that read them.
+"""The settings of the ingress controller, which runs HAProxy for Marathon's apps, and the functions that read them.
 
 `mesosctl bootstrap` writes three JSON files: the settings, `policy.json` and `identity.json`. The controller reads them
 again while it runs, so a change needs no restart.
+
+Clients reach an app by host name at the HTTP and HTTPS ports, or at the app's own "service port".
 """
 
 from __future__ import annotations
@@ -24,13 +26,15 @@ class AcmeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_o
     authorities: str = ""
     """The CA certificates that verify the ACME server, as PEM. If empty, the system's CAs are used."""
     domains: tuple[str, ...] = ()
+    """The host names or wildcards for which certificates may be ordered. If empty, there is no restriction."""
     own_certificates: tuple[str, ...] = ()
     """The paths of the user's own certificates. No certificate is ordered for their names."""
     peers: tuple[str, ...] = ()
     """The URLs of the other ingress hosts."""
     environment: dict[str, str] = {}
-    """The proxy variables for the ACME client."""
+    """The environment variables that tell the ACME client which HTTP proxy to use."""
     program: str = "/usr/bin/dehydrated"
+    """The path of the ACME client."""
 
     def allows(self, name: str) -> bool:
         """Check whether a certificate may be ordered for a host name."""
@@ -46,11 +50,13 @@ class IngressPolicy(msgspec.Struct, frozen=True, kw_only=True):
     trusted_proxies: tuple[str, ...] = ()
     """The networks whose `X-Forwarded-` headers are trusted."""
     private_ports: bool = False
-    """Whether a service port is public only if the port's own labels ask for that."""
+    """If set, a service port is public only if the app's labels for that port ask for it."""
     strict_headers: bool = False
     """Whether all forwarding headers are removed from requests that do not come from a trusted proxy."""
     strict_paths: bool = False
-    """Whether a path prefix matches only whole segments, and paths with `..` are refused below it."""
+    """Whether a path prefix matches only whole segments, and requests with `..` are refused for routes with a
+    prefix.
+    """
     cookie_per_app: bool = False
     """Whether each app has its own cookie for sticky sessions."""
 
@@ -75,13 +81,17 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
     http_port: int = 80
     https_port: int = 443
     certificates: tuple[str, ...] = ()
-    """The paths of files with a certificate chain and its key. The first is for clients that name no known host."""
+    """The paths of files with a certificate chain and its key.
+
+    The first certificate is also served to clients that ask for no known host name.
+    """
     acme: AcmeSettings | None = None
     service_ports: tuple[tuple[int, int], ...] = ()
     """The first and last port of each range in which apps may have service ports."""
     reserved_ports: tuple[tuple[int, int], ...] = ()
+    """The ranges of ports that apps may not use, even within `service_ports`."""
     groups: tuple[str, ...] = ("external",)
-    """The ingress groups whose apps are public."""
+    """The values of the label `HAPROXY_GROUP` whose apps are public."""
     internal_networks: tuple[str, ...] = ()
     timeout: int = 30
     """Seconds that a client or a task may be silent during an HTTP request."""
@@ -91,7 +101,7 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
 
     @property
     def facts(self) -> IngressFacts:
-        """The rules for who may reach a route, in the form that Marathon also uses."""
+        """The rules for who may reach an app's ports, in the form that Marathon also uses."""
         return IngressFacts(public_groups=frozenset(self.groups), private_ports=self.policy.private_ports)
 
     @property

@@ -1,7 +1,7 @@
 """Runs the ingress's tests of host names and tasks in the background, and keeps their results.
 
 The thing that is tested is called a "subject". Each subject is tried again and again until it succeeds once. After that
-it is left alone, unless the caller asks for a new test because it doubts the result.
+it is left alone, unless the caller "doubts" the result and so asks for a new test.
 """
 
 from __future__ import annotations
@@ -37,8 +37,7 @@ class Trials(Generic[Subject, Failure]):
         """The failure of each subject whose latest attempt has failed."""
         self._watched: set[Subject] = set()
         self._running: dict[Subject, asyncio.Task[None]] = {}
-        # First attempts have their own limit, so that retries of old failures do not delay the result for something
-        # new.
+        # First attempts have their own limit, so that retries of old failures do not delay a new subject's result.
         self._first_attempts = asyncio.Semaphore(_PARALLEL_ATTEMPTS)
         self._retries = asyncio.Semaphore(_PARALLEL_ATTEMPTS)
 
@@ -80,7 +79,7 @@ class Trials(Generic[Subject, Failure]):
         else:
             self.failures.pop(subject, None)
 
-        # The controller polls every second anyway. Waking it for each of thousands of results would take quadratic
-        # time.
+        # Whoever waits for `changed` goes through all subjects, so waking it for each of thousands of results would
+        # take quadratic time. It is woken only for the last few results, and polls every second anyway.
         if is_news and len(self.untried) < _PARALLEL_ATTEMPTS:
             self._changed.set()
