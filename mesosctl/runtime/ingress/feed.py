@@ -92,7 +92,8 @@ class RouteFeed(MarathonFollower):
         self._file = Path(settings().work_dir) / "routes.json"
         self._addresses: dict[str, HostAddresses] = {}
         self._lookups = asyncio.Semaphore(_PARALLEL_LOOKUPS)
-        self.latest = FedRoutes(read_stored(self._file, list[IngressRoute], "routes") or [], {}, {})
+        stored_routes = read_stored(self._file, list[IngressRoute], "routes") or []
+        self.latest = FedRoutes(stored_routes, problems={}, unresolved={})
         self._resolved = self.latest
         """The latest routes before any task was moved to a loopback address."""
         self._stored = self.routes
@@ -145,7 +146,7 @@ class RouteFeed(MarathonFollower):
         if not self.latest.unresolved:
             return answer.digest
         await asyncio.sleep(1)
-        # This differs from every real digest, so Marathon answers at once and the names are looked up again.
+        # This is no real digest, so Marathon answers at once and the agents' names are looked up again.
         return "unresolved"
 
     async def _resolve_routes(self, routes: list[IngressRoute], answer: _RoutesAnswer) -> FedRoutes:
@@ -159,11 +160,13 @@ class RouteFeed(MarathonFollower):
         addresses = dict(zip(names, await asyncio.gather(*map(self._resolve_agent, names)), strict=True))
 
         local_tasks: dict[str, frozenset[str]] = {}
-        fed = FedRoutes([], answer.problems, {}, answer.revisions, local_tasks)
+        fed = FedRoutes(
+            routes=[], problems=answer.problems, unresolved={}, revisions=answer.revisions, local_tasks=local_tasks
+        )
         for route in routes:
             upstreams = []
             for upstream in select_upstreams(route.upstreams, in_use):
-                if upstream.host not in addresses:
+                if upstream.host not in addresses:  # It is an IP address already.
                     upstreams.append(upstream)
                 elif agent_addresses := addresses[upstream.host]:
                     upstreams.append(msgspec.structs.replace(upstream, host=agent_addresses.preferred))

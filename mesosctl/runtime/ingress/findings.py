@@ -73,7 +73,8 @@ class IngressFindings:
         keys = {_make_route_key(route) for route in plan.fed.routes}
         revisions = {key: revision for key, revision in (plan.fed.revisions or {}).items() if key in keys}
         # An empty digest of the tasks tells Marathon that the route's tests have not finished yet.
-        for key in revisions.keys() & map(_make_route_key, self._find_untried_routes(plan)):
+        untested_keys = {_make_route_key(route) for route in self._find_untried_routes(plan)}
+        for key in revisions.keys() & untested_keys:
             revisions[key] = msgspec.structs.replace(revisions[key], tasks="")
 
         faults: dict[str, list[RouteFault]] = {}
@@ -106,8 +107,9 @@ class IngressFindings:
 
     def list_host_troubles(self, plan: ProxyPlan) -> list[str]:
         """Return messages about what is wrong with this ingress host itself, as opposed to single apps."""
-        disproofs = self._names.failures.values()
-        return [*plan.troubles, *sorted(disproof.message for disproof in disproofs if not disproof.is_taken)]
+        # `is_taken` means that another app gets the requests, which is the fault of the apps and not of this host.
+        failures = self._names.failures.values()
+        return [*plan.troubles, *sorted(failure.message for failure in failures if not failure.is_taken)]
 
     def list_app_problems(self, plan: ProxyPlan, host: str) -> list[str]:
         """Return messages about the problems of single apps, as seen from the ingress host named `host`.
@@ -137,20 +139,24 @@ class IngressFindings:
     def _find_untried_routes(self, plan: ProxyPlan) -> Iterator[IngressRoute]:
         """Yield the routes with a host name or a task that has not been tested yet."""
         yield from (route for route, _ in _find_routes_for_names(plan, self._names.untried))
-        for route in _find_probed_routes(plan) if self._tasks.untried else ():
+        if not self._tasks.untried:
+            return
+        for route in _find_probed_routes(plan):
             if any(_make_task_contact(route, upstream) in self._tasks.untried for upstream in route.upstreams):
                 yield route
 
     def _find_name_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
         """Yield a route and a fault for each host name that has failed its test."""
         for route, name in _find_routes_for_names(plan, self._names.failures.keys()):
-            disproof = self._names.failures[name]
-            reason = UrlReason.TAKEN if disproof.is_taken else UrlReason.MISROUTED
-            yield route, RouteFault(reason=reason, message=disproof.message[:_LONGEST_MESSAGE], host_name=name.host)
+            failure = self._names.failures[name]
+            reason = UrlReason.TAKEN if failure.is_taken else UrlReason.MISROUTED
+            yield route, RouteFault(reason=reason, message=failure.message[:_LONGEST_MESSAGE], host_name=name.host)
 
     def _find_task_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
         """Yield a route and a fault for each task that this host cannot reach."""
-        for route in _find_probed_routes(plan) if self._tasks.failures else ():
+        if not self._tasks.failures:
+            return
+        for route in _find_probed_routes(plan):
             for upstream in route.upstreams:
                 if error := self._tasks.failures.get(_make_task_contact(route, upstream)):
                     yield route, _make_unreachable_fault(upstream.task, f"{error} at {upstream.host}:{upstream.port}")
@@ -158,11 +164,11 @@ class IngressFindings:
 
 def list_busy_ports(plan: ProxyPlan, holders: Mapping[int, str]) -> list[dict[str, object]]:
     """Return the service ports that other programs occupy, each with its app and that program."""
-    return [
-        {"app": route.app, "port": fault.port, "program": holders[fault.port]}
-        for route, fault in plan.route_faults()
-        if fault.reason == UrlReason.PORT_IN_USE and fault.port is not None and fault.port in holders
-    ]
+    busy_ports: list[dict[str, object]] = []
+    for route, fault in plan.route_faults():
+        if fault.reason == UrlReason.PORT_IN_USE and fault.port is not None and fault.port in holders:
+            busy_ports.append({"app": route.app, "port": fault.port, "program": holders[fault.port]})
+    return busy_ports
 
 
 def _make_route_key(route: IngressRoute) -> str:
@@ -176,7 +182,9 @@ def _find_routes_for_names(plan: ProxyPlan, names: Collection[ServedName]) -> It
     of an app.
     """
     by_url = {(name.host, name.path): name for name in names}
-    for route in plan.served if by_url else ():
+    if not by_url:
+        return
+    for route in plan.served:
         for url in ((host, path) for host in route.hosts for path in route.paths or ["/"]):
             if url in by_url:
                 yield route, by_url[url]
@@ -194,8 +202,9 @@ def _make_task_contact(route: IngressRoute, upstream: Upstream) -> TaskContact:
     """Return how to test a task: with a request if its route says which protocol it speaks, or else by connecting."""
     address = (upstream.host, upstream.port)
     if route.hosts:
-        return TaskContact(address, route.protocol, route.hosts[0])
-    return TaskContact(address, "h2" if route.protocol == "h2" else "")
+        return TaskContact(address, protocol=route.protocol, host_name=route.hosts[0])
+    # Without host names, "http1" is only the default, and the task may speak anything.
+    return TaskContact(address, protocol="h2" if route.protocol == "h2" else "")
 
 
 def _make_unreachable_fault(task: str, message: str) -> RouteFault:

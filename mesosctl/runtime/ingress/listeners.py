@@ -29,7 +29,10 @@ class _ListeningSocket(NamedTuple):
 
 def is_available(address: str) -> bool:
     """Check whether this host can listen at `address`. The only address that can fail is `::`, if IPv6 is off."""
-    return address != "::" or not _try_bind("::1", 0)
+    if address != "::":
+        return True
+    bind_errno = _try_bind("::1", port=0)
+    return not bind_errno
 
 
 def is_busy(addresses: Iterable[str], port: int) -> bool:
@@ -46,7 +49,8 @@ def describe_listener(port: int) -> str:
     This is slow, because it reads the file descriptors of all processes.
     """
     sockets = {f"socket:[{listening.inode}]" for listening in _read_listening_sockets() if listening.port == port}
-    for process in Path("/proc").glob("[0-9]*") if sockets else ():
+    processes = Path("/proc").glob("[0-9]*") if sockets else ()
+    for process in processes:
         # The process may have exited meanwhile.
         with suppress(OSError):
             if any(_read_descriptor_link(descriptor) in sockets for descriptor in (process / "fd").iterdir()):

@@ -21,7 +21,7 @@ _LONGEST_COMMON_NAME = 64
 
 def generate_account_key() -> str:
     """Return a new key for an ACME account. It is RSA, because the ACME client dehydrated 0.7.0 accepts no other."""
-    return _key_to_pem(rsa.generate_private_key(65537, 3072))
+    return _key_to_pem(rsa.generate_private_key(public_exponent=65537, key_size=3072))
 
 
 def create_signing_request(name: str) -> tuple[str, str]:
@@ -39,13 +39,16 @@ def create_signing_request(name: str) -> tuple[str, str]:
 @functools.cache
 def self_signed() -> str:
     """Return a self-signed fallback certificate, followed by its key. It is created once per process."""
-    key, subject, now = (
-        ec.generate_private_key(ec.SECP256R1()),
-        _make_subject("mesos-ingress fallback"),
-        datetime.now(UTC),
-    )
+    key = ec.generate_private_key(ec.SECP256R1())
+    subject = _make_subject("mesos-ingress fallback")
+    now = datetime.now(UTC)
     builder = x509.CertificateBuilder(
-        subject, subject, key.public_key(), x509.random_serial_number(), now - timedelta(1), now + timedelta(3650)
+        issuer_name=subject,
+        subject_name=subject,
+        public_key=key.public_key(),
+        serial_number=x509.random_serial_number(),
+        not_valid_before=now - timedelta(days=1),
+        not_valid_after=now + timedelta(days=3650),
     )
     return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM).decode() + _key_to_pem(key)
 

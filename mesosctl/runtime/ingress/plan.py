@@ -66,6 +66,8 @@ class ProxyPlan(NamedTuple):
 
     def route_faults(self) -> Iterator[tuple[IngressRoute, RouteFault]]:
         """Yield each entry of `faults` together with its route."""
-        for route in self.fed.routes if self.faults else ():
+        if not self.faults:
+            return
+        for route in self.fed.routes:
             for fault in self.faults.get(route_key(route.app, route.index), ()):
                 yield route, fault

@@ -53,18 +53,23 @@ class Planner:
         listening = running.listening if running else set()
         ports, port_troubles = self._choose_web_ports(settings, running.ports if running else WebPorts(), listening)
         current_slots = {backend.name: backend.slots for backend in (running.backends if running else ())}
-        facts, fed_routes = settings.facts, {(route.app, route.index): route for route in fed.routes}
+        facts = settings.facts  # which routes this ingress serves, and which of them are public
+        fed_routes = {(route.app, route.index): route for route in fed.routes}
 
         backends, served, faults = [], [], {}
+        # Each member is one route, with the tasks that it pools and the names that it shares in its deployment group.
         for member in resolve_members(filter(facts.serves, fed.routes)):
             route = member.route
             servable, route_faults = self._find_servable_part(member, settings, listening)
             route_faults += _make_host_name_faults(route, port_troubles)
-            if servable and (servable.port or servable.hosts):
-                slots = assign_slots(route, current_slots.get(backend_name(route), ()))
-                backends.append(ProxyBackend(servable, facts.is_public(route), slots))
-            if servable and (servable.port or servable.hosts or member.shared):
-                served.append(fed_routes[route.app, route.index])
+            if servable:
+                needs_backend = bool(servable.port or servable.hosts)
+                if needs_backend:
+                    slots = assign_slots(route, current_slots.get(backend_name(route), ()))
+                    backends.append(ProxyBackend(servable, facts.is_public(route), slots))
+                # With `shared` names, its tasks get traffic through the backend of another app in the group.
+                if needs_backend or member.shared:
+                    served.append(fed_routes[route.app, route.index])
             if route_faults:
                 faults[route_key(route.app, route.index)] = route_faults
 
@@ -118,9 +123,10 @@ class Planner:
         configured = WebPorts(settings.http_port, settings.https_port if settings.has_https else None)
         ports, troubles = [], []
         for port, previous in zip(configured, current, strict=True):
-            if port and (occupation := self._describe_port_conflict(settings, port, listening)):
+            if port and (conflict := self._describe_port_conflict(settings, port, listening)):
+                # The previous port cannot stay open for this protocol if the settings now give it to the other one.
                 ports.append(None if previous in configured else previous)
-                troubles.append(occupation)
+                troubles.append(conflict)
             else:
                 ports.append(port)
         return WebPorts(*ports), troubles

@@ -103,20 +103,20 @@ class _ProbeResponse(NamedTuple):
 
 def list_served_names(plan: ProxyPlan, token: str) -> ServedNames:
     """Return every host name and path that `plan` serves, with the address and token for probing them."""
-    has_https, certificates = plan.ports.https is not None, plan.certificates
-    names = [
-        ServedName(
-            app=route.app,
-            index=route.index,
-            host=host,
-            path=path,
-            certificate=certificates.served_for(host).fingerprint if has_https else "",
-            certified=has_https and certificates.find_matching(host) is not None,
-        )
-        for route in (backend.route for backend in plan.backends)
-        for host in route.hosts
-        for path in route.paths or ["/"]
-    ]
+    has_https = plan.ports.https is not None
+    certificates = plan.certificates
+    names: list[ServedName] = []
+    for backend in plan.backends:
+        route = backend.route
+        for host in route.hosts:
+            fingerprint = certificates.served_for(host).fingerprint if has_https else ""
+            certified = has_https and certificates.find_matching(host) is not None
+            names += [
+                ServedName(
+                    app=route.app, index=route.index, host=host, path=path, certificate=fingerprint, certified=certified
+                )
+                for path in route.paths or ["/"]
+            ]
 
     routes_without_tasks = (backend.route for backend in plan.backends if not any(backend.slots))
     address = plan.settings.addresses[0]
@@ -146,7 +146,8 @@ async def probe_all(served: ServedNames) -> list[dict[str, object]]:
 
     The dict has the fields of the `ServedName`, plus `fault` and `message`, which are empty on success.
     """
-    semaphore, routes_without_tasks = asyncio.Semaphore(_PARALLEL_PROBES), set(served.without_tasks)
+    semaphore = asyncio.Semaphore(_PARALLEL_PROBES)
+    routes_without_tasks = set(served.without_tasks)
 
     async def probe(name: ServedName) -> dict[str, object]:
         async with semaphore:

@@ -159,10 +159,11 @@ def read_identity(settings_file: Path, settings: IngressSettings) -> IngressIden
     try:
         return msgspec.json.decode(settings_file.with_name("identity.json").read_bytes(), type=IngressIdentity)
     except FileNotFoundError:
+        # An ingress logs in to Marathon with a user name that ends in "@" and the name of its host.
         login_name = settings.login.partition(":")[0]
         name = login_name.partition("@")[2] or socket.gethostname()
-        specific = (address for address in settings.addresses if address not in ("0.0.0.0", "::"))
-        return IngressIdentity(name=name, address=next(specific, name))
+        specific_addresses = (address for address in settings.addresses if address not in ("0.0.0.0", "::"))
+        return IngressIdentity(name=name, address=next(specific_addresses, name))
 
 
 def _is_in_ranges(port: int, ranges: tuple[tuple[int, int], ...]) -> bool:

@@ -55,7 +55,8 @@ class Trials(Generic[Subject, Failure]):
         new_subjects = subjects - self._watched
         self.untried |= new_subjects
         self._watched = subjects
-        for subject in (new_subjects | subjects.intersection(doubted)) - self._running.keys():
+        to_test = new_subjects | subjects.intersection(doubted)
+        for subject in to_test - self._running.keys():
             self._running[subject] = keep_running(partial(self._try_until_success, subject))
 
     async def _try_until_success(self, subject: Subject) -> None:
@@ -68,7 +69,8 @@ class Trials(Generic[Subject, Failure]):
         del self._running[subject]
 
     async def _try_once(self, subject: Subject) -> Failure | None:
-        async with self._first_attempts if subject in self.untried else self._retries:
+        semaphore = self._first_attempts if subject in self.untried else self._retries
+        async with semaphore:
             return await self._attempt(subject)
 
     def _record_result(self, subject: Subject, failure: Failure | None) -> None:
