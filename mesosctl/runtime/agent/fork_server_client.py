@@ -3,8 +3,9 @@
 The server is in `mesosctl.runtime.executor.fork_server`. The agent sends it requests over a socket, and hears back when
 a process has started and when it has exited.
 
-The server is started when it is first needed, and again if it has died. Its executors survive its death. They are then
-watched by their pids, and count as failed when they exit, because their status is unknown.
+The server is started when it is first needed, and again if it has died. Its executors survive its death. The agent then
+"adopts" them, which means that it watches them by their pids. They count as failed when they exit, because only a
+parent can learn the exit status.
 """
 
 from __future__ import annotations
@@ -42,9 +43,9 @@ class ForkServer:
     ) -> None:
         """Prepare the client, without starting the server yet.
 
-        `spawned` is called with a container id and the pid of its executor once that has started. `exited` is called
-        with the container id and the wait status once it has exited. `preloaded` names additional modules that the
-        server imports for its executors.
+        `spawned` is called with a container id and the pid of its executor once the executor has started. `exited` is
+        called with the container id and the wait status once the executor has exited. `preloaded` names additional
+        modules that the server imports for its executors.
         """
         self._preloaded = preloaded
         self._spawned = spawned
@@ -149,7 +150,8 @@ class ForkServer:
     def _read_messages(self, ours: socket.socket, process: subprocess.Popen[bytes]) -> None:
         """Handle the messages that the fork server has sent, or its death if the socket is closed.
 
-        After its death, the executors that it had started are watched by pid, and the others are reported as exited.
+        After the server's death, the executors that it had started are watched by pid. Those that were requested but
+        not started are reported as exited.
         """
         while True:
             try:

@@ -29,7 +29,7 @@ class Kind(IntEnum):
     TRASH = auto()
     """The data of a destroyed persistent volume, which is kept for a while."""
     WAITING_DATA = auto()
-    """An entry of the trash that is being restored, and waits for its app."""
+    """An entry of the trash that an operator is restoring. It waits until its app has a new volume to take the data."""
 
 
 @dataclass(frozen=True)
@@ -38,16 +38,19 @@ class Garbage:
 
     kind: Kind
     name: str
-    """Identifies it among those of its kind."""
+    """Identifies the item among those of its kind."""
     places: tuple[Path, ...]
-    """A directory on each file system where it takes up space."""
+    """A directory on each file system where the item takes up space."""
     remove: Callable[[], Awaitable[None]] | None
     """Deletes the item, unless it is needed again by then. Raises OSError.
 
     None means that the owner cannot tell yet whether the item is needed.
     """
     measure: Callable[[], Amount] = Amount
-    """Returns the item's size, in a thread. Raises OSError. Only `RECENT_SANDBOX` and later kinds need it."""
+    """Returns the item's size, and is called in a thread. Raises OSError.
+
+    The default returns an empty `Amount`. Only `RECENT_SANDBOX` and later kinds need a real size.
+    """
     needs_full_disk: bool = False
     """Delete the item only if the disk is full, not merely short of space. Ignored for kinds before `RECENT_SANDBOX`.
     """

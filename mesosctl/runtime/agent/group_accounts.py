@@ -26,8 +26,8 @@ COMMENT = "mesosctl group account"
 _ID_RANGE = {"MIN": 60578, "MAX": 65519}
 """The range of uids and gids for the accounts.
 
-It lies above the ids of people, and within the ids that a container has. The small range for system accounts is left to
-packages.
+It lies above the uids of regular users, and below 65536, because a host that is itself a container may have no higher
+ids. The usual range for system accounts is small, and is left to packages.
 """
 _USERADD_TIMEOUT_SECONDS = 120.0
 _one_at_a_time = threading.Lock()
@@ -58,9 +58,9 @@ async def prepare_accounts(shared: str, users: Collection[str | None], volumes: 
 
 
 def _close_if_unclaimed(volume: Path, shared: str) -> None:
-    """Close a volume to other users if it is new, or still belongs to the shared account.
+    """Remove the permissions of "others" from a volume that is new, or that still belongs to the shared account.
 
-    The latter is a volume from before groups had their own accounts.
+    The shared account owns the volumes from before groups had their own accounts.
     """
     owner = volume.stat().st_uid
     was_shared = has_account(shared) and owner == ids_of(shared).uid != 0
@@ -73,6 +73,7 @@ def _create_account(user: str) -> None:
     command = [
         shutil.which("useradd") or "/usr/sbin/useradd",
         *("--system", "--user-group", "--no-create-home", "--home-dir=/nonexistent", "--shell=/usr/sbin/nologin"),
+        # Override SYS_UID_MIN, SYS_UID_MAX, SYS_GID_MIN and SYS_GID_MAX of login.defs(5).
         *(f"--key=SYS_{kind}_{end}={number}" for kind in ("UID", "GID") for end, number in _ID_RANGE.items()),
         *(f"--comment={COMMENT}", "--", user),
     ]

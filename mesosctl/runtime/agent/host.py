@@ -40,7 +40,7 @@ def _detect_memory_mb() -> int:
 
 
 def _subtract_system_share(total: int, kept: int) -> int:
-    """Return how much of `total` is offered: all but the system's share `kept`, or half on a small machine."""
+    """Return how much of `total` is offered: all but `system_share`, or half on a small machine."""
     return total - kept if total >= 2 * kept else total // 2
 
 

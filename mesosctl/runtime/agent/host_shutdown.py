@@ -1,12 +1,16 @@
 """Stops all tasks of an agent gracefully when its host shuts down.
 
+Each step is timed from the previous one:
+
     at once                  schedulers get TASK_KILLING, so that load balancers stop sending requests (the "notice")
     after NOTICE_SECONDS     each task is killed as if by its scheduler, with its own grace period
     after LIMIT_SECONDS      a task whose grace period is longer than this gets SIGKILL
-    after KILL_SECONDS more  any container that is left, such as that of a custom executor, is destroyed
+    after KILL_SECONDS       any container that is left, such as that of a custom executor, is destroyed
 
 The agent keeps its id, its reservations and its volumes. Status updates that no scheduler has acknowledged by the end
 are checkpointed, and sent after the host has booted again. Like `core.py`, this module is synchronous and does no I/O.
+
+An `Ending` is the reason and the message for a status that the agent creates itself.
 """
 
 from __future__ import annotations
@@ -28,12 +32,19 @@ from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 log = logging.getLogger(__name__)
 
 NOTICE_SECONDS = 2.0
-"""The time for load balancers to drop a task. Marathon gives the ingress and the VIPs as long before a kill."""
+"""The time for load balancers to drop a task. Marathon waits equally long for its own load balancers before a kill."""
 LIMIT_SECONDS = 300.0
-"""The longest grace period. The manual states this value, and mesos-tasks.service waits a little longer."""
+"""The longest grace period that a task gets.
+
+The manual states this value. The systemd unit mesos-tasks.service, which delays the shutdown, waits a little longer.
+"""
 KILL_SECONDS = 10.0
-"""The time for executors to report a SIGKILL, and again for the kernel to end the processes that the agent kills."""
+"""The time for executors to report that they have sent SIGKILL.
+
+The same time is allowed once more at the end, for the processes of the destroyed containers to exit.
+"""
 LONGEST_SECONDS = NOTICE_SECONDS + LIMIT_SECONDS + 2 * KILL_SECONDS
+"""The longest time that the whole shutdown can take."""
 
 _LIMITED_KILL_POLICY = KillPolicy(DurationInfo(int(LIMIT_SECONDS * 1e9)))
 _ANNOUNCED = Ending(TaskStatus.Reason.REASON_AGENT_DRAINING, "")
@@ -47,7 +58,7 @@ NOT_STARTED = Ending(TaskStatus.Reason.REASON_AGENT_DRAINING, "the task was not 
 class HostShutdown:
     """Runs the steps of the shutdown on timers, once `begin` has been called.
 
-    The callback `shut_down` asks an executor to exit, and destroys its container if it does not.
+    The callback `shut_down` asks an executor to exit, and destroys its container if the executor does not.
     """
 
     def __init__(
@@ -75,7 +86,10 @@ class HostShutdown:
 
     @property
     def is_reported(self) -> bool:
-        """Whether the schedulers have acknowledged the terminal status of every task."""
+        """Whether the schedulers have acknowledged the terminal status of every task.
+
+        The registry keeps an executor until then, so no executor may be left.
+        """
         return next(self._registry.executors(), None) is None
 
     def begin(self) -> None:
@@ -116,6 +130,7 @@ class HostShutdown:
         if framework.knows_killing and not framework.terminating:
             for task in executor.launched.values():
                 if task.state is TaskState.TASK_RUNNING:
+                    # Despite its name, `end_task` only records a status here. The task keeps running.
                     self._registry.end_task(framework, executor, task, TaskState.TASK_KILLING, _ANNOUNCED)
 
     def _end_notice(self) -> None:
@@ -133,8 +148,9 @@ class HostShutdown:
         if not executor.launched:
             self._shut_down(executor)
         elif executor.is_built_in and self._is_certificate_out_of_date():
-            # The executor gets the kills over its existing connection, but needs a new one to report the result, and
-            # will refuse the certificate. So destroy it once its tasks have had time to stop.
+            # The executor gets the kills over its existing connection. To report the result it needs a new connection,
+            # on which it will refuse the agent's certificate. So destroy the executor once its tasks have had time to
+            # stop.
             grace = max(grace_seconds(task.info.kill_policy) for task in executor.launched.values())
             self._clock.after(min(grace, LIMIT_SECONDS) + KILL_SECONDS, partial(self._destroy_unreported, executor))
 
@@ -159,6 +175,8 @@ class HostShutdown:
 
 
 def _limit_kill_policy(task: TaskRecord) -> KillPolicy | None:
-    """Return a kill policy that caps a task's grace period at `LIMIT_SECONDS`, or None if its own is short enough."""
+    """Return a kill policy that caps a task's grace period at `LIMIT_SECONDS`, or None if that period is short
+    enough.
+    """
     grace = task.info.kill_policy.grace_period if task.info.kill_policy else None
     return _LIMITED_KILL_POLICY if grace and grace.nanoseconds > LIMIT_SECONDS * 1e9 else None

@@ -34,6 +34,7 @@ log = logging.getLogger(__name__)
 
 RECORD = f"{META}/images.pulled"
 _SHORTEST_INTERVAL, _LONGEST_INTERVAL = 1.0, 3600.0
+"""The bounds, in seconds, for the interval between two prunings, which is otherwise half of the retention."""
 _ANSWER_SECONDS = 30.0
 _URGENT_ANSWER_SECONDS = 5.0
 """How long to wait for the answer of a framework while a disk is filling up."""
@@ -98,7 +99,8 @@ class ImagePruner:
 
     @asynccontextmanager
     async def use_image(self, name: str, framework_id: FrameworkID | None) -> AsyncIterator[None]:
-        """Suspend regular pruning while the block looks up or pulls the image `name`, and then record it as used.
+        """Suspend regular pruning while the block looks up or pulls the image `name`, and then record the image as
+        used.
 
         The record also notes the name, and the framework to ask about the image. Raises EngineError.
         """
@@ -109,6 +111,7 @@ class ImagePruner:
 
             image = await self._engine.inspect_image(name) if self._retention else None
             if image and (pulled := self._record.images.get(image.id)):
+                # The name of the launching framework, if it can be asked. Otherwise the set is empty.
                 frameworks_to_ask = {
                     framework for framework, id in self._record.frameworks.items() if FrameworkID(id) == framework_id
                 }
@@ -124,7 +127,7 @@ class ImagePruner:
     async def record_pull(self, name: str) -> AsyncIterator[None]:
         """Add the image that the block pulls to the record. Raises EngineError.
 
-        An image is not recorded if the engine already had it, or if its name referred to an image that the agent did
+        An image is not added if the engine already had it, or if `name` used to refer to an image that the agent did
         not pull. Such images belong to somebody else.
         """
         if not self._retention:
@@ -186,9 +189,10 @@ class ImagePruner:
         self._save()
 
     async def find_dispensable(self) -> tuple[list[str], list[str]]:
-        """Return the ids of the unused images that no framework needs, and of those about which one has not answered.
+        """Return two lists of ids of unused images: those that no framework needs, and those that are undecided.
 
-        Unlike `prune`, this ignores how recently they were used. Raises EngineError.
+        An image is undecided if a framework has not answered. Unlike `prune`, this method ignores how recently the
+        images were used. Raises EngineError.
         """
         if not (self._retention and self._record.images):
             return [], []
@@ -197,8 +201,8 @@ class ImagePruner:
     async def remove_early(self, id: str, wanted: Callable[[], set[str]]) -> None:
         """Remove an image from `find_dispensable` before it has expired. Raises EngineError.
 
-        `wanted` returns the names of the images of the agent's current containers, and these are spared. Unlike
-        `prune`, this does not wait for launches in progress, because it is their pulls that need the space.
+        `wanted` returns the names of the images of the agent's current containers, and these images are spared. Unlike
+        `prune`, this method does not wait for launches in progress, because their pulls may be waiting for the space.
         """
         async with self._removing:
             images = [await self._engine.inspect_image(name) for name in wanted()]
@@ -253,7 +257,7 @@ class ImagePruner:
         return self._now() - image.used_at >= self._retention
 
     def _find_latest_images(self, name: str) -> list[str]:
-        """Return the ids of the `_KEPT_PER_NAME` most recently pulled images that tasks have used under this name."""
+        """Return the ids of the `_IMAGES_KEPT_PER_NAME` latest pulled images that tasks have used under this name."""
         named = sorted((image.pulled_at, id) for id, image in self._record.images.items() if name in image.names)
         return [id for _, id in named[-_KEPT_PER_NAME:]]
 

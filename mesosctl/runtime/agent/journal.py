@@ -3,11 +3,11 @@
 The agent must not send a message or launch a container (an "effect") before the state that led to it is safely on disk,
 but syncing each small file would be slow. So all changes from one iteration of the event loop become one line of the
 file `journal`, which a thread makes durable with a single fdatasync (a group commit). Then the effects that were
-waiting for it are carried out.
+waiting for those changes are carried out.
 
 A second thread applies the changes to the real files a little later. When an agent starts, `replay_journal` applies
-them again, in case its predecessor was killed before that. A journal that has grown long is replaced by a new one, and
-deleted once all the files that it changes are on disk.
+them again, in case the previous agent process was killed before it could. A journal that has grown long is replaced by
+a new one. The old journal is deleted once all the files that it changes are on disk.
 """
 
 from __future__ import annotations
@@ -59,7 +59,11 @@ class FileChange(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Journal:
-    """The real `Store` for the checkpoint. See that protocol in `checkpoint.py` for the methods that write."""
+    """Writes the checkpoint through the journal. It implements the protocol `Store` of `checkpoint.py`.
+
+    `put` replaces a file, `add` appends a line to one, and `remove` deletes a folder. Their paths are relative to the
+    agent's folder. `save` bypasses the journal, and its path is relative to `meta`.
+    """
 
     def __init__(self, work_dir: str, failed: Callable[[Exception], None]) -> None:
         """Prepare the folder `meta` in `work_dir`. Raises OSError.
@@ -106,8 +110,8 @@ class Journal:
             write_durably(folder / AGENT_INFO, info)
 
         latest = self._meta / LATEST
-        # The link is set only at the first registration. `bootstrap` removes the link of a running agent that should
-        # get a new id at its next start, and registering again must not bring it back.
+        # The link is set only at the first registration of this process. `mesosctl bootstrap` removes the link of a
+        # running agent that should get a new id at its next start, and registering again must not bring the link back.
         if self._folder != folder and not (latest.is_symlink() and os.readlink(latest) == agent_id):
             new = latest.with_name(".latest")
             new.unlink(missing_ok=True)
@@ -152,8 +156,8 @@ class Journal:
     def close(self) -> None:
         """Commit the remaining changes, and stop the threads. Effects that are still waiting are never carried out.
 
-        Containers may still exit before this process does. Those changes are dropped, and the next agent process finds
-        out about them by itself.
+        Containers may still exit before this process does. The resulting changes are dropped, and the next agent
+        process finds out about those exits by itself.
         """
         self._is_closed = True
         changes, self._changes = self._changes, []
@@ -191,9 +195,10 @@ class Journal:
         self._run_effects(effects)
 
     def _run_effects(self, effects: list[Callable[[], None]]) -> None:
-        """Carry out effects in order, followed by any that they cause.
+        """Carry out effects in order, followed by any further effects that they cause.
 
-        If there are new changes by then, start the next commit instead, for which the further effects must wait.
+        If the effects have made new changes to the checkpoint, start the next commit instead. The further effects then
+        wait for that commit.
         """
         while True:
             for effect in effects:
@@ -351,7 +356,8 @@ def replay_journal(folder: Path) -> None:
 def apply_changes(folder: Path, changes: list[FileChange]) -> None:
     """Apply changes to the files below `folder`. Repeating them is harmless. Raises OSError."""
     for change in changes:
-        # Earlier releases also wrote names to the journal that no file can have.
+        # The journal of an earlier release may contain a name that is too long for a file, or has a NUL. Replace it by
+        # its hash.
         path = folder.joinpath(*map(to_storable_name, change.path.split("/")))
         if change.offset == _REMOVE:
             with suppress(OSError):

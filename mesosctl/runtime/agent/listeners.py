@@ -17,12 +17,16 @@ from pathlib import Path
 from typing import NamedTuple
 
 _LISTENING = "0A"
+"""The state of a listening socket in /proc/net/tcp."""
 _ADDRESS, _STATE, _UID, _INODE = 1, 3, 7, 9
 """Columns of /proc/net/tcp."""
 _REACHED_BY_CHECKS = ("0.0.0.0", "::", "127.0.0.1", "::1")
+"""The wildcard and loopback addresses. A health check reaches a listener on any of them."""
 
 
 class Listener(NamedTuple):
+    """A listening socket: the user who owns it, and its inode, by which its process can be found."""
+
     uid: int
     inode: int
 

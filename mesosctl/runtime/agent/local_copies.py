@@ -1,9 +1,9 @@
 """Tells the agent's garbage collector about temporary copies of persistent volumes.
 
-`mesosctl backup` and `mesosctl volume export` run a script on the host that copies a volume to a folder in
-DISK/volumes, and keeps that folder locked during the transfer. The script deletes its copy by itself before the disk
-runs short. But another program can take the remaining space in an instant. The collector must then wait for the copy to
-be deleted, instead of emptying the trash, which holds the data of destroyed volumes.
+`mesosctl backup` and `mesosctl volume export` run a script on the host. That script copies a volume into a folder below
+`volumes` on the volume's disk, and keeps the folder locked during the transfer. The script deletes its copy by itself
+if the disk is about to run short. But another program can take the remaining space in an instant. The collector must
+then wait for the script to delete the copy, instead of emptying the trash, which holds the data of destroyed volumes.
 """
 
 from __future__ import annotations
@@ -24,7 +24,10 @@ from mesosctl.shared.disk_space import COPY_PREFIX
 
 
 class LocalCopies:
-    """The `Owner` (see `garbage.py`) of the copies. `checkpointed` returns the agent's reservations and volumes."""
+    """Lists the copies for the collector. It implements the interface `Owner` of `garbage.py`.
+
+    `checkpointed` returns the agent's reservations and persistent volumes.
+    """
 
     def __init__(self, work_dir: str, checkpointed: Callable[[], Iterable[Resource]]) -> None:
         self._work_dir = work_dir
@@ -46,7 +49,8 @@ class LocalCopies:
     def _find_copies(self) -> list[Path]:
         """Return the folders of all copies, in the work directory and on the disks of volumes.
 
-        MOUNT disks are skipped. The root of such a disk is the volume itself, where its task may create any name.
+        MOUNT disks are skipped. The root of such a disk is the volume itself, so its task could create a folder that
+        only looks like a copy.
         """
         volumes = (volume for volume in self._checkpointed() if is_volume(volume) and not is_whole_disk(volume))
         folders: list[Path] = []

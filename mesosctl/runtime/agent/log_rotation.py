@@ -32,7 +32,7 @@ LOGGER = "org_apache_mesos_LogrotateContainerLogger"
 _DEFAULT_SIZE = "10MB"
 _INTERVAL_SECONDS = 1.0
 _LARGEST_COPY = 2
-"""How much of a file is kept, as a multiple of its size limit. A task can write far more between two checks."""
+"""At most this multiple of the size limit is copied from a file. A task can write far more between two checks."""
 _ROTATE = re.compile(r"^\s*rotate\s+(\d+)\s*$", re.MULTILINE)
 
 
@@ -57,7 +57,7 @@ class _Modules(msgspec.Struct):
 
 
 class Limit(msgspec.Struct, frozen=True):
-    """The size in bytes at which a file is rotated, and how many older ones are kept."""
+    """When to rotate a file: `size` is its limit in bytes, and `kept` the number of older files to keep."""
 
     size: int
     kept: int
@@ -152,7 +152,7 @@ def rotate(path: Path, limit: Limit) -> None:
 
 
 def _copy_end(file: int, copy: int, most: int) -> None:
-    """Copy at most the last `most` bytes of one open file to another, including what is appended meanwhile."""
+    """Copy at most the last `max_bytes` of one open file to another, including what is appended meanwhile."""
     offset = max(0, os.fstat(file).st_size - most)
     while most and (sent := os.sendfile(copy, file, offset, most)):
         offset, most = offset + sent, most - sent

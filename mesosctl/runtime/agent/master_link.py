@@ -39,9 +39,12 @@ REFUSED_BACKOFF = 4
 It can be short, because a master that is not listening cannot be overloaded.
 """
 LARGE_CLUSTER = 1000
-"""In a cluster of at least this many agents, first attempts are spread over all of `registration_backoff_factor`."""
+"""From this many agents on, the wait before the first attempt may be the whole `registration_backoff_factor`.
+
+Smaller clusters wait proportionally less.
+"""
 LEAST_SPREAD = 0.05
-"""The fraction of `registration_backoff_factor` that the smallest clusters use.
+"""The fraction of `registration_backoff_factor` that even the smallest clusters may wait before the first attempt.
 
 The new leader itself may need that long to notice its election.
 """
@@ -95,7 +98,8 @@ class MasterLink:
 
         `master` is the flag `--master`, from which `detect` finds the leader. `backoff_factor` and ZooKeeper's
         `session_timeout` are in seconds. `headers` are sent with every request. `tls` holds the agent's client
-        settings, or is None if it has TLS disabled.
+        settings, or is None if the agent has TLS disabled. `delegation_key` is passed to the master, which signs with
+        it the requests that it forwards to this agent.
         """
         self._tls = TlsChoice(tls)
         self._delegation_key = delegation_key
@@ -271,7 +275,7 @@ class MasterLink:
     async def _stream_messages(
         self, outgoing: asyncio.Queue[agent_protocol.FromAgent], admitted: asyncio.Event
     ) -> AsyncIterator[bytes]:
-        """Yield the request body: the registration first, and all other messages once the master has admitted the
+        """Yield the request body: first the registration, and the other messages once the master has admitted the
         agent.
         """
         self._outgoing = outgoing

@@ -1,9 +1,9 @@
 """Recognizes that a TCP connection to the agent comes from one of its own executors.
 
 The other end of such a connection is on the same host, so the agent can look up in /proc which process has that socket
-open. Executors therefore need no TLS on this host, and keep working if they were started before authentication with
-tokens was turned on. The tasks of the built-in executors are deliberately not recognized, because a task must not speak
-for its executor.
+open. Executors therefore need no TLS to reach their agent. They also keep working if they have no token, because they
+were started before authentication was turned on. The tasks of the built-in executors are deliberately not recognized,
+because a task must not speak for its executor.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class OwnExecutors:
     def identify_peer(self, peer: Endpoint, own: Endpoint) -> Principal | None:
         """Return the executor at the other end of a connection, or None if it is not one of this agent's.
 
-        `peer` and `own` are the remote and the local address of the connection.
+        `peer` and `own` are the remote and the local end of the connection, each an IP address and a port.
         """
         # A local peer has our own address or a loopback address. The two can differ: Linux connects to 127.0.1.1, which
         # Debian gives to the host's name, from 127.0.0.1.
@@ -53,6 +53,7 @@ class OwnExecutors:
         if request.transport is None:
             return None
         peer, own = (request.transport.get_extra_info(name) for name in ("peername", "sockname"))
+        # An IPv6 socket address has two more items after the address and the port.
         return self.identify_peer(peer[:2], own[:2]) if peer and own else None
 
     def is_from_executor(self, connection: socket.socket) -> bool:
@@ -80,8 +81,8 @@ def _list_trusted_processes(executor: ExecutorRecord) -> Iterable[int]:
 def _find_executor_process(pid: int) -> int:
     """Return the pid of the executor in the container whose first process is `pid`.
 
-    That is `pid` itself, unless it has created a pid namespace. Then its child is the namespace's init, which only
-    reaps orphans, and the child of that init is the executor.
+    That is `pid` itself, unless that process has created a pid namespace. Then its child is the namespace's init, which
+    only reaps orphans, and the child of that init is the executor.
     """
     try:
         own_namespace, child_namespace = (os.readlink(f"/proc/{pid}/ns/{name}") for name in ("pid", "pid_for_children"))

@@ -19,7 +19,11 @@ RECORD = f"{META}/images.private"
 
 
 class PrivateImages:
-    """The record of private images. `image` is the engine's image id, and `owner` a result of `shares.owner_of`."""
+    """The list of private images, which is stored in a file.
+
+    In the methods, `image` is the engine's image id. `owner` is the id of the Marathon app, pod or job that needs the
+    image, or else the id of the task's framework.
+    """
 
     def __init__(self, work_dir: str) -> None:
         self._path = Path(work_dir, RECORD)
