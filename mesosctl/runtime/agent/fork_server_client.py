@@ -131,7 +131,7 @@ class ForkServer:
         if container_id not in self._pids:
             return False
         if pid := self._pids[container_id]:
-            kill_tree(pid)  # the fork server, if there is one, does the rest
+            kill_tree(pid)  # the exit is then noticed and reported as usual
         else:
             self._kill_after_spawn.add(container_id)
         return True

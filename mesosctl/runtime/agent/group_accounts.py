@@ -63,8 +63,8 @@ def _close_if_unclaimed(volume: Path, shared: str) -> None:
     The shared account owns the volumes from before groups had their own accounts.
     """
     owner = volume.stat().st_uid
-    was_shared = has_account(shared) and owner == ids_of(shared).uid != 0
-    if was_shared or (owner == 0 and not any(volume.iterdir())):
+    belongs_to_shared_account = has_account(shared) and owner == ids_of(shared).uid and owner != 0
+    if belongs_to_shared_account or (owner == 0 and not any(volume.iterdir())):  # a new volume is root's, and empty
         close_volume(volume)
 
 

@@ -39,9 +39,9 @@ def _detect_memory_mb() -> int:
     return _subtract_system_share(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB, _KEPT_MEMORY_MB)
 
 
-def _subtract_system_share(total: int, kept: int) -> int:
+def _subtract_system_share(total: int, system_share: int) -> int:
     """Return how much of `total` is offered: all but `system_share`, or half on a small machine."""
-    return total - kept if total >= 2 * kept else total // 2
+    return total - system_share if total >= 2 * system_share else total // 2
 
 
 def parse_attributes(flag: str | None) -> tuple[Attribute, ...]:
@@ -68,7 +68,8 @@ def _parse_attribute(text: str) -> Attribute:
 
 def _parse_range(text: str) -> Value.Range:
     begin, dash, end = text.strip().partition("-")
-    if not dash or not begin.isdigit() or not end.isdigit() or int(begin) > int(end):
+    is_valid = dash and begin.isdigit() and end.isdigit() and int(begin) <= int(end)
+    if not is_valid:
         raise ValueError(f"Expecting a range such as 1-5, not '{text}'")
     return Value.Range(int(begin), int(end))
 

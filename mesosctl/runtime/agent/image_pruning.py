@@ -104,7 +104,7 @@ class ImagePruner:
 
         The record also notes the name, and the framework to ask about the image. Raises EngineError.
         """
-        async with self._removing:
+        async with self._removing:  # wait for a removal in progress
             self._launches += 1
         try:
             yield
@@ -134,21 +134,23 @@ class ImagePruner:
             yield
             return
 
-        before = {image.id: image.tags for image in await self._engine.list_images()}
+        tags_before = {image.id: image.tags for image in await self._engine.list_images()}
         replaced = await self._engine.inspect_image(name)
         yield
 
-        image, records = await self._engine.inspect_image(name), self._record.images
+        image = await self._engine.inspect_image(name)
+        records = self._record.images
         if image is None or (replaced and replaced.id not in records):
             return
 
         id = image.id
-        if id not in before:
-            records[id] = records.get(id) or PulledImage(self._now(), self._now())
+        if id not in tags_before:
+            records[id] = records.get(id) or PulledImage(pulled_at=self._now(), used_at=self._now())
         if id in records:
-            foreign_tags = {
-                tag for image_id, tags in before.items() for tag in tags - _pulled_tags(records.get(image_id))
-            }
+            # A tag that existed before this pull, and that the agent had not pulled, belongs to somebody else.
+            foreign_tags: set[str] = set()
+            for image_id, tags in tags_before.items():
+                foreign_tags |= tags - _pulled_tags(records.get(image_id))
             records[id].tags |= image.tags - foreign_tags
             records[id].pulled_at = self._now()
 
@@ -178,9 +180,8 @@ class ImagePruner:
         await self._refresh_record()
 
         expired = {id for id, image in records.items() if self._has_expired(image)}
-        unneeded, _ = await self._classify_by_need(
-            expired, min(_ANSWER_SECONDS, max(self._retention, _SHORTEST_INTERVAL))
-        )
+        answer_seconds = min(_ANSWER_SECONDS, max(self._retention, _SHORTEST_INTERVAL))
+        unneeded, _ = await self._classify_by_need(expired, answer_seconds)
         for id in unneeded:
             async with self._removing:
                 # A launch may have used the image while the frameworks were being asked.
@@ -230,7 +231,9 @@ class ImagePruner:
         in_use = await self._engine.list_images_in_use()
         for id in in_use & records.keys():
             records[id].used_at = self._now()
-        return {id for id in (records.keys() & tags.keys()) - in_use if tags[id] <= records[id].tags}
+
+        unused = (records.keys() & tags.keys()) - in_use
+        return {id for id in unused if tags[id].issubset(records[id].tags)}
 
     async def _classify_by_need(self, ids: set[str], seconds: float) -> tuple[list[str], list[str]]:
         """Ask the frameworks about these images, waiting up to `seconds` for each answer.
@@ -242,10 +245,9 @@ class ImagePruner:
         needed, undecided = set[str](), set[str]()
         for framework in sorted({name for image in images.values() for name in image.frameworks}):
             framework_images = {id for id, image in images.items() if framework in image.frameworks}
-            answer = await self._ask_framework(
-                framework, frozenset(name for id in framework_images for name in images[id].names), seconds
-            )
-            if answer is None:  # it may need all of them
+            names = frozenset(name for id in framework_images for name in images[id].names)
+            answer = await self._ask_framework(framework, names, seconds)
+            if answer is None:  # the framework may need all of its images
                 undecided |= framework_images
             else:
                 needed |= {id for name in answer for id in self._find_latest_images(name)}
@@ -263,9 +265,13 @@ class ImagePruner:
 
     async def _ask_framework(self, framework: str, names: frozenset[str], seconds: float) -> frozenset[str] | None:
         """Return those of the image names that a framework still needs, or None if it does not answer in time."""
-        framework_id, question = self._record.frameworks.get(framework, ""), uuid.uuid4().hex
-        answer = self._questions[framework_id, question] = asyncio.Future[frozenset[str]]()
-        data = msgspec.json.encode(needed_images.ImageList(question, names))
+        framework_id = self._record.frameworks.get(framework, "")
+        question_id = uuid.uuid4().hex
+        answer = asyncio.Future[frozenset[str]]()
+        self._questions[framework_id, question_id] = answer
+
+        # The question travels as a message from an executor that does not exist.
+        data = msgspec.json.encode(needed_images.ImageList(question_id, names))
         self.send(agent_protocol.ExecutorMessage(FrameworkID(framework_id), needed_images.EXECUTOR_ID, data))
 
         try:
@@ -274,7 +280,7 @@ class ImagePruner:
             log.warning("Keeping the unused images of %s, which does not say whether it needs them", framework)
             return None
         finally:
-            self._questions.pop((framework_id, question), None)
+            self._questions.pop((framework_id, question_id), None)
 
     async def _remove(self, id: str) -> None:
         """Remove an image, unless it is in use or has gained a tag that the agent did not pull.
@@ -284,7 +290,7 @@ class ImagePruner:
         pulled = self._record.images[id]
         try:
             image = await self._engine.inspect_image(id)
-            if image is None or not image.tags <= pulled.tags or id in await self._engine.list_images_in_use():
+            if image is None or not image.tags.issubset(pulled.tags) or id in await self._engine.list_images_in_use():
                 return
             # Without `force`, the engine refuses to remove an image that has several references, so remove those first.
             for reference in (*sorted(image.tags), *image.repo_digests, id):

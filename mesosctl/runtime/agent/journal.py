@@ -73,6 +73,7 @@ class Journal:
         self._meta = Path(work_dir, META)
         self._meta.mkdir(parents=True, exist_ok=True)
         self._reserve = Reserve(work_dir)
+        """Disk space that is held back. `spend` runs a write, and releases some of that space if the disk is full."""
         self._failed = failed
 
         self._folder: Path | None = None
@@ -125,9 +126,9 @@ class Journal:
 
     def put(self, path: str, content: bytes) -> None:
         folder, _, name = path.rpartition("/")
-        if name == SENTINEL:
+        if name == SENTINEL:  # marks the container as completed, so nothing is appended to its files any more
             self._forget_offsets(folder)
-        self._queue_change(FileChange(path, None, content.decode()))
+        self._queue_change(FileChange(path, offset=None, content=content.decode()))
 
     def add(self, path: str, line: bytes) -> None:
         assert self._folder is not None
@@ -140,7 +141,7 @@ class Journal:
 
     def remove(self, folder: str) -> None:
         self._forget_offsets(folder)
-        self._queue_change(FileChange(folder, _REMOVE, ""))
+        self._queue_change(FileChange(folder, offset=_REMOVE, content=""))
 
     def _forget_offsets(self, folder: str) -> None:
         for path in [path for path in self._offsets if path.startswith(f"{folder}/")]:

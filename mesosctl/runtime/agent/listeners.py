@@ -76,7 +76,7 @@ def describe_listener(listener: Listener) -> str:
         user = str(listener.uid)
 
     for pid in filter(str.isdecimal, os.listdir("/proc")):
-        with suppress(OSError):  # it has ended, or this agent is not root
+        with suppress(OSError):  # the process has exited, or this agent is not root
             if any(_read_link(link) == f"socket:[{listener.inode}]" for link in Path("/proc", pid, "fd").iterdir()):
                 name = Path("/proc", pid, "comm").read_text(errors="replace").strip()
                 return f"{name} (pid {pid}, user {user})"

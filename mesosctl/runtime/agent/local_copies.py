@@ -43,8 +43,13 @@ class LocalCopies:
         for every kind, as an item that cannot be removed yet. That makes the collector wait instead of deleting
         something more valuable.
         """
-        copies = [Garbage(kind, folder.name, (folder.parent,), _make_remover(folder)) for folder in self._find_copies()]
-        return [copy for copy in copies if kind is Kind.CACHED_FILE or copy.remove is None]
+        garbage: list[Garbage] = []
+        for folder in self._find_copies():
+            remove = _make_remover(folder)
+            is_in_use = remove is None
+            if is_in_use or kind is Kind.CACHED_FILE:
+                garbage.append(Garbage(kind, folder.name, (folder.parent,), remove))
+        return garbage
 
     def _find_copies(self) -> list[Path]:
         """Return the folders of all copies, in the work directory and on the disks of volumes.

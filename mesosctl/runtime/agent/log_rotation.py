@@ -78,13 +78,11 @@ def parse_logger_limits(container_logger: str | None, modules: str | None) -> di
     except msgspec.MsgspecError as error:
         raise ValueError(f"Flag 'modules' cannot be read: {error}") from None
 
-    parameters = {
-        parameter.key: parameter.value
-        for library in configuration.libraries
-        for module in library.modules
-        if module.name == LOGGER
-        for parameter in module.parameters
-    }
+    parameters: dict[str, str] = {}
+    for library in configuration.libraries:
+        for module in library.modules:
+            if module.name == LOGGER:
+                parameters |= {parameter.key: parameter.value for parameter in module.parameters}
     return {name: _parse_limit(name, parameters) for name in ("stdout", "stderr")}
 
 
@@ -151,8 +149,8 @@ def rotate(path: Path, limit: Limit) -> None:
             _copy_end(file, copy, _LARGEST_COPY * limit.size)
 
 
-def _copy_end(file: int, copy: int, most: int) -> None:
+def _copy_end(file: int, copy: int, max_bytes: int) -> None:
     """Copy at most the last `max_bytes` of one open file to another, including what is appended meanwhile."""
-    offset = max(0, os.fstat(file).st_size - most)
-    while most and (sent := os.sendfile(copy, file, offset, most)):
-        offset, most = offset + sent, most - sent
+    offset = max(0, os.fstat(file).st_size - max_bytes)
+    while max_bytes and (sent := os.sendfile(copy, file, offset, max_bytes)):
+        offset, max_bytes = offset + sent, max_bytes - sent

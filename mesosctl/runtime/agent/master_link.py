@@ -109,10 +109,10 @@ class MasterLink:
 
         self._url = ""
         self._is_elected = False
-        """Whether ZooKeeper has named this master as the leader.
+        """Whether ZooKeeper has named the master at `_url` as the leader.
 
-        If so, its redirects are ignored. It has merely not noticed its election yet, and points to its predecessor,
-        which may hang.
+        If so, a redirect from that master is ignored. The master has merely not noticed its election yet, and points to
+        its predecessor, which may hang.
         """
         self._hostname: str | None = None
         """The host name to expect in the master's certificate."""
@@ -121,7 +121,10 @@ class MasterLink:
         self._cluster_size: int | None = None
         self._agent = agent
         self.recipients: dict[str, Callable[[agent_protocol.SchedulerMessage], None]] = {}
-        """Handlers for scheduler messages that are meant for the agent itself, by the executor id that it poses as."""
+        """Handlers for scheduler messages that are meant for the agent itself.
+
+        The agent poses as an executor to get such messages, and the key is the id of that pretended executor.
+        """
         self._clock = clock
 
         self._outgoing: asyncio.Queue[agent_protocol.FromAgent] | None = None
@@ -134,7 +137,7 @@ class MasterLink:
     def withhold(self, withheld: agent_protocol.Withheld) -> None:
         """Tell the master which resources not to offer. Every later master is told too, when the agent registers."""
         self.withheld = withheld
-        self.send(agent_protocol.Pong(withheld))
+        self.send(agent_protocol.Pong(withheld))  # a Pong may also be sent without a Ping
 
     def register_again(self) -> None:
         """Close the connection so that the agent registers anew, which is the only way to report changed resources."""
@@ -146,7 +149,8 @@ class MasterLink:
 
         Whatever must not be lost is sent again after the next registration.
         """
-        self._is_leaving = self._is_leaving or isinstance(message, agent_protocol.Unregister)
+        if isinstance(message, agent_protocol.Unregister):
+            self._is_leaving = True
         if self._outgoing is not None:
             self._outgoing.put_nowait(message)
 
@@ -169,7 +173,7 @@ class MasterLink:
                     tasks: list[asyncio.Task[Any]] = [next_leader] if connection is None else [next_leader, connection]
                     await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
                     if connection is not None and connection.done():
-                        connection.result()
+                        connection.result()  # raises that exception
                     if not next_leader.done():
                         continue
 
@@ -187,30 +191,31 @@ class MasterLink:
 
         Never returns. Raises AgentRefusedError if the master refuses the agent.
         """
-        url = self._url = f"http://{format_endpoint(master)}{agent_protocol.PATH}"
-        self._is_elected = bool(master.id)
+        detected_url = f"http://{format_endpoint(master)}{agent_protocol.PATH}"
+        self._url = detected_url
+        self._is_elected = bool(master.id)  # a master that `--master` gives by its address has no id
         self._hostname = master.hostname
-        limit = compute_initial_backoff(self._backoff_factor, self._cluster_size)
+        max_wait = compute_initial_backoff(self._backoff_factor, self._cluster_size)
 
         while True:
-            await asyncio.sleep(random.uniform(0, min(limit, MAX_BACKOFF_SECONDS)))
+            await asyncio.sleep(random.uniform(0, min(max_wait, MAX_BACKOFF_SECONDS)))
             # An agent that has unregistered waits here forever. If it registered again, it would get new tasks.
             if self._is_leaving:
                 await asyncio.Event().wait()
 
-            limit *= 2
+            max_wait *= 2
             try:
                 if await self._run_connection(session):
-                    limit = self._backoff_factor
+                    max_wait = self._backoff_factor
             except (aiohttp.ClientError, OSError, TimeoutError, msgspec.MsgspecError, ValueError) as error:
                 log.warning("Lost the master at %s: %s", self._url, str(error) or type(error).__name__)
                 is_refused = isinstance(error, aiohttp.ClientConnectorError) and isinstance(
                     error.os_error, ConnectionRefusedError
                 )
                 if is_refused:
-                    limit = min(limit, REFUSED_BACKOFF * self._backoff_factor)
+                    max_wait = min(max_wait, REFUSED_BACKOFF * self._backoff_factor)
                 # Forget any redirect, and begin again with the master that was detected.
-                self._url = url
+                self._url = detected_url
                 self._hostname = master.hostname
             finally:
                 self._outgoing = None
@@ -229,7 +234,7 @@ class MasterLink:
 
         async with answer as response:
             if response.status == 307:
-                if not self._is_elected:  # the next attempt goes to the leader that it named
+                if not self._is_elected:  # the next attempt goes to the leader that this master has named
                     self._url = str(response.url.join(URL(response.headers["Location"])))
                     self._hostname = None  # the certificate must match the URL
                 return False

@@ -31,10 +31,11 @@ class OwnExecutors:
 
         `peer` and `own` are the remote and the local end of the connection, each an IP address and a port.
         """
-        # A local peer has our own address or a loopback address. The two can differ: Linux connects to 127.0.1.1, which
-        # Debian gives to the host's name, from 127.0.0.1.
-        if peer[0] != own[0] and not peer[0].startswith("127."):
-            return None  # it comes from another host
+        # A local peer has the same address as our end, or a loopback address. The second case is needed because Debian
+        # gives the address 127.0.1.1 to the host's name, and Linux connects to that address from 127.0.0.1.
+        peer_ip, own_ip = peer[0], own[0]
+        if peer_ip != own_ip and not peer_ip.startswith("127."):
+            return None  # the connection comes from another host
 
         other_end = find_local_peer(peer, own)
         if other_end is None:
@@ -71,11 +72,9 @@ def _list_trusted_processes(executor: ExecutorRecord) -> Iterable[int]:
     """
     if executor.pid is None:
         return ()
-    return (
-        (_find_executor_process(executor.pid),)
-        if executor.is_built_in
-        else (executor.pid, *find_descendants(executor.pid))
-    )
+    if executor.is_built_in:
+        return (_find_executor_process(executor.pid),)
+    return (executor.pid, *find_descendants(executor.pid))
 
 
 def _find_executor_process(pid: int) -> int:
