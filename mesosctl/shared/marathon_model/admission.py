@@ -4,9 +4,9 @@ Start with `admit`. A definition must be valid, and must not ask for anything th
 unsupported field, and no value that could not work in this cluster. The module also finds unknown fields, so that
 clients can be warned of them.
 
-The "field table" (`field_table.py`) gives each known field a `Treatment`: it is `Implemented`, `Ignored` without harm,
-unsupported (`RefusedField`), or may name only Marathon's own Mesos role (`OwnRole`). There is a table for each `Kind`
-of definition: "app", "pod" or "group". A `RunSpec` is an app or a pod.
+The "field table" (`field_table.py`) gives each known field a `Treatment`: it is `Implemented`, read-only, `Ignored`
+without harm, unsupported (`RefusedField`), or may name only Marathon's own Mesos role (`OwnRole`). There is a table for
+each `Kind` of definition: "app", "pod" or "group". A `RunSpec` is an app or a pod.
 
 An unsupported field or an unworkable value is tolerated in a change if the stored definition already has it. So an app
 that an earlier release accepted can still be scaled, restarted and rolled back.
