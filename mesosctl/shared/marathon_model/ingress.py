@@ -4,6 +4,9 @@ The labels are those of marathon-lb, such as `HAPROXY_0_VHOST` for the host name
 how one port of an app is served. A "claim" is a host name with a path, or a service port, that only one app can have.
 The module also finds wrong labels, and claims that conflict with those of other apps.
 
+Two labels have "group" in their name. `HAPROXY_GROUP` selects the load balancers that serve a port, and so decides who
+can reach it. Apps with the same `HAPROXY_DEPLOYMENT_GROUP`, such as a blue and a green version, may share their claims.
+
 The values end up in the configuration of a process that runs as root. The patterns of the types below are therefore
 allow-lists. Marathon checks the labels against them, and the ingress checks again when it decodes a route.
 """
@@ -53,13 +56,12 @@ class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
     has_proxies: bool = False
     """Whether the ingress trusts load balancers in front of it, which may terminate TLS."""
     certified: tuple[str, ...] | None = None
-    """The host names of its certificates, which may have wildcards. None if they are unknown, or are obtained on
-    demand.
+    """The host names that the ingress's certificates are for. They may have wildcards.
+
+    This is None if the names are unknown, or if certificates are obtained on demand.
     """
     is_reported: bool = False
-    """Whether these are the ingress's real settings, and not defaults. If not, it may serve groups that are not
-    listed.
-    """
+    """Whether these are the ingress's real settings. If they are only defaults, it may serve further groups."""
 
     @property
     def groups(self) -> frozenset[str]:
@@ -301,8 +303,9 @@ def has_labels(app: App) -> bool:
 
 
 def labelled_ports(app: App) -> set[int]:
-    """Return the ports on which the ingress listens for an app with `HAPROXY_` labels, which can override its service
-    ports.
+    """Return the ports on which the ingress listens for an app with `HAPROXY_` labels.
+
+    They may differ from the app's service ports, which a label can override.
     """
     return {route.port for route in _list_claiming_routes(app) if route.port} if has_labels(app) else set()
 
@@ -337,6 +340,7 @@ def compute_exposure(app: App) -> Exposure:
             else:
                 routes.append(route)
         elif labels:
+            # The ingress cannot serve UDP. Report that once, at any one of the port's labels.
             last_label = [*labels.values()][-1]
             port_problems.append(LabelProblem(LabelFault.UDP, last_label, "is for a port with UDP only", index))
 
@@ -345,8 +349,9 @@ def compute_exposure(app: App) -> Exposure:
 
 
 def pod_problems(pod: Pod) -> list[str]:
-    """Return a warning if a pod has `HAPROXY_` labels. They have no meaning, because marathon-lb defines none for
-    pods.
+    """Return a warning if a pod has `HAPROXY_` labels.
+
+    Such labels have no meaning, because marathon-lb defines none for pods.
     """
     labels = [pod.labels, *(container.labels for container in pod.containers), *(port.labels for port in pod.endpoints)]
     if any(name.startswith("HAPROXY_") for names in labels for name in names):
@@ -417,6 +422,7 @@ def _parse_route_fields(app: App, index: int, labels: dict[str, str], problems: 
     if _needs_http(fields) and fields.get("mode") == "tcp":
         reason = "must be http for host names, paths, passwords and HTTP/2"
         problems.append(LabelProblem(LabelFault.BAD_VALUE, labels["MODE"], reason, index))
+    # As in HAProxy's own syntax, `-i` before the paths makes them case-insensitive.
     if "PATH" in labels:
         fields["ignores_case"] = app.labels[labels["PATH"]].strip().startswith("-i ")
     return fields
@@ -431,8 +437,8 @@ def _publishes_port(app: App, index: int, labels: dict[str, str]) -> bool:
     """Return whether the labels of a port explicitly ask for its service port to be public.
 
     A `PORT` label always does. Otherwise a port with a host name is meant to be reached only by that name. A port
-    without one needs a `GROUP` label of its own. The app-wide `HAPROXY_GROUP` counts as that if the app has only one
-    port.
+    without a host name needs a `GROUP` label of its own. If the app has only one port, the app-wide `HAPROXY_GROUP` is
+    enough.
     """
     if "PORT" in labels:
         return True
@@ -517,9 +523,9 @@ def find_new_conflicts(
     if not new_claims:
         return
 
-    # For each claim, the first app of each owner that holds it.
+    # For each claim: its owners (see `IngressRoute.owner`), each with the first of its apps that makes the claim.
     holders: dict[IngressClaim, dict[object, str]] = {}
-    # For each claimed name, whatever the path, the first claim and app that the user may not change.
+    # For each claimed name, whatever the path: the first claim of an app that the user may not change, and that app.
     foreign_by_name: dict[str, tuple[IngressClaim, str]] = {}
     for route in (route for app in apps for route in _list_claiming_routes(app)):
         for claim in _claims_including_group(route):
@@ -537,9 +543,7 @@ def find_new_conflicts(
 
 
 def _find_new_claims(old: App | None, new: App) -> Iterator[tuple[IngressClaim, IngressRoute]]:
-    """Yield each claim of the new definition, with its route, that the old definition did not hold as the same
-    owner.
-    """
+    """Yield each claim of the new definition, with its route, unless the same owner held it in the old definition."""
     held = {
         (claim, route.owner)
         for route in (_list_claiming_routes(old) if old else ())

@@ -35,7 +35,10 @@ _JOB_PATHS = {
     "/constraints": "/run/placement/constraints",
     "/labels": "/labels",
 }
-"""The path in a job for each of these paths in an app. All other fields of the app are directly below `/run`."""
+"""Maps a path in the equivalent app to the path in the job. `{image}` stands for `docker` or `ucr`.
+
+All other fields of the app are directly below `/run`.
+"""
 _NO_COMMAND = Violation("/run", "needs either cmd or args, or an image")
 _replace = msgspec.structs.replace
 
@@ -72,8 +75,9 @@ def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
 
 
 def admit_schedule(raw: object) -> JobSchedule:
-    """Parse and check the JSON of a schedule, and return the schedule. Raise InvalidJson or ValidationError if it is
-    wrong.
+    """Parse and check the JSON of a schedule, and return the schedule.
+
+    Raise InvalidJson or ValidationError if it is wrong.
     """
     schedule = read(raw, JobSchedule)
     if violations := [

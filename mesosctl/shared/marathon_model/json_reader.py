@@ -51,6 +51,7 @@ def read(raw: object, form: type[Read]) -> Read:
         except msgspec.ValidationError as error:
             violation = _translate_error(str(error))
 
+        # The top-level field is the first name in the path, such as `ports` in `/ports(0)/name`.
         field = re.split(r"[/(]", violation.path)[1]
         errors_by_field.setdefault(field, violation)
         if not isinstance(normalized, dict) or field not in normalized:
@@ -65,8 +66,8 @@ def read(raw: object, form: type[Read]) -> Read:
 class _Enumerations:
     """A tree that records which enumerated (`Literal`) values a type accepts, and in which fields and list items.
 
-    It is used to correct the case of such values. It is false if the type has none. No form contains itself, so
-    building the tree ends.
+    It is used to correct the case of such values. An instance is falsy if the type has no such values. No form contains
+    itself, so the recursion that builds the tree ends.
     """
 
     def __init__(self, *kinds: msgspec.inspect.Type) -> None:

@@ -1,11 +1,11 @@
 """Reads and writes the label in which a rollback records the persistent volumes that it has kept.
 
-If a release has added or enlarged a volume, a rollback of that release keeps the volume as it is. The user's definition
-file from before the release then no longer matches the app. The label makes it possible to apply that file all the
-same.
+If a new version of an app (a "release") has added or enlarged a volume, a rollback of that release keeps the volume as
+it is. The user's definition file from before the release then no longer matches the app. The label makes it possible to
+apply that file all the same.
 
-Its value gives each kept volume's size before the release, in MB. In `{"data": 100, "logs": 0}`, the volume `data` was
-enlarged and `logs` was added.
+The label's value gives each kept volume's size before the release, in MB. In `{"data": 100, "logs": 0}`, the volume
+`data` was enlarged and `logs` was added.
 """
 
 from __future__ import annotations

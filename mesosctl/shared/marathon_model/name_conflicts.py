@@ -1,8 +1,8 @@
-"""Finds the changes that would take away a host name, service port, DNS name or VIP from another app.
+"""Finds the changes that would take away a host name, service port, DNS name or virtual IP (VIP) from another app.
 
 Marathon refuses such changes, and the preview of a change reports them. Both functions compare the tree of groups
 before the change (`old`) with the one after it (`new`). `is_own` says whether the user may change the app with a given
-id. Two apps can share a name only if the user may change both.
+id. Where two apps can share a name at all, the user must be allowed to change both.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ def find_ingress_conflicts(
         if isinstance(after, App):
             changed.append((before if isinstance(before, App) else None, after))
 
+    # Both are ordered sets of (app id, reason).
     taken = dict.fromkeys(find_new_conflicts(changed, collect_apps(new).values(), is_own))
     outages = dict.fromkeys(find_new_outages(changed) if has_ingress else ())
     if has_ingress and any(list_deployment_groups(app) for _, app in changed):

@@ -2,10 +2,12 @@
 
 DNS names are formed as in mesos-dns: the app `/shop/web` is `web-shop.marathon.mesos`. A VIP is a load-balanced name
 and port, which a port of an app asks for with a label such as `VIP_0=/shop/db:5432`. An app's "top group" is the first
-segment of its id, here `/shop`.
+segment of its id, here `/shop`. A "DNS label" is the part of a name between two dots; any other label is Marathon's.
+A `RunSpec` is an app or a pod.
 
-The structs are Marathon's answer to `/v2/names`, from which each agent's host configures unbound and HAProxy. The
-patterns of their types are therefore allow-lists, which that host checks again when it decodes the answer.
+The structs are Marathon's answer to `/v2/names`, from which each agent's host configures unbound and HAProxy. As their
+values end up in those configurations, the patterns of their types are allow-lists. The host checks them again when it
+decodes the answer.
 """
 
 from __future__ import annotations
@@ -41,6 +43,7 @@ _LONGEST_LABEL = 63
 _LONGEST_TOP_GROUP = 24
 """How many characters of the top group a shortened name keeps."""
 _TASK_NAME = re.compile(r"(?P<app>.+)-[13-9a-km-uw-z]{5}-s[0-9]+")
+"""Matches the names that `task_name` returns. The five characters are a hash in z-base-32."""
 _KEPT_IN_TASK_NAME = 35
 """How many characters of an app's name are always kept when the name of one of its tasks is shortened."""
 _Z_BASE_32 = str.maketrans("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", "ybndrfg8ejkmcpqxot1uwisza345h769")
@@ -126,8 +129,9 @@ class NameClaim(NamedTuple):
     name: str
     app: str
     sharing: tuple[str, ...]
-    """A key that says with whom the name can be shared. Two claims can have the same name only if their keys are
-    equal.
+    """Says with whom the name can be shared: two apps can both have it only if this is equal in their claims.
+
+    It is the app's id for a DNS name, and the app's group and the VIP's path for a VIP.
     """
     is_foreign: bool = False
     """Whether this is a VIP whose path is outside the app's top group."""
@@ -301,11 +305,12 @@ def collect_name_claims(spec: RunSpec) -> set[NameClaim]:
 def find_lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
     """Decide who gets each name that several apps claim, and return the losers as {app id: {name: id of the winner}}.
 
-    Such conflicts date from before the cluster had DNS names. The result depends only on the definitions, so a name
-    does not move when an app gets a new version or Marathon gets a new leader.
+    Marathon refuses new conflicts, so these date from before the cluster had DNS names. The result depends only on the
+    definitions, so a name does not move when an app gets a new version or Marathon gets a new leader.
 
-    A VIP inside the app's own top group wins over a foreign one. After that the deeper id wins, so `/shop/web` gets
-    `web-shop` before `/web-shop` does. No app gets a name that could be that of a task in another top group.
+    A VIP whose path is inside the app's own top group wins over one whose path is outside. After that the deeper id
+    wins, so `/shop/web` gets `web-shop` before `/web-shop` does. No app gets a name that a task in another top group
+    could have.
     """
     holders, lost = dict[str, NameClaim](), dict[str, dict[str, str]]()
     all_specs = list(specs)
@@ -354,6 +359,8 @@ def find_taken_names(
 
     task_owners = _index_by_task_prefix(all_specs)
     for new_claim in new_claims:
+        # Three kinds of app can stand in the way: one that cannot share the name with this app, one that the user may
+        # not change, and one whose task could have that name. The first that is found is reported.
         rivals = (app for sharing, app in holders.get(new_claim.name, {}).items() if sharing != new_claim.sharing)
         candidates = chain(rivals, (foreign_holders.get(new_claim.name), _find_task_owner(new_claim, task_owners)))
         if holder := next((app for app in candidates if app and app != new_claim.app), None):

@@ -11,8 +11,9 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 PROBE_NAME = "probe.l4lb.thisdcos.directory"
-"""A VIP that HAProxy answers itself, so that VIPs can be tested without an app. It exists whenever any other VIP
-does.
+"""A VIP that HAProxy answers itself, so that VIPs can be tested without an app.
+
+It exists whenever the cluster has any other VIP.
 """
 
 
@@ -55,9 +56,7 @@ class NamesFinding(NamedTuple):
     """One problem that the names service reports."""
 
     code: str
-    """The value of a `NamesTrouble`. It is a plain string, because a later release may report codes that are unknown
-    here.
-    """
+    """The value of a `NamesTrouble`. It is a plain string, because a later release may report further codes."""
     message: str
 
 

@@ -86,6 +86,7 @@ def _encode_value(value: object) -> object:
         elif isinstance(value, HttpCheck | TcpCheck) and value.port is not None:
             del fields["portIndex"]
         elif isinstance(value, AppVersionInfo):
+            # These flags are Marathon's own. Only `neverRoot` is shown, and only if it is set.
             del fields["hashedName"], fields["statesStrategy"]
             if not value.neverRoot:
                 del fields["neverRoot"]
@@ -112,8 +113,8 @@ def _encode_struct(struct: msgspec.Struct) -> Json:
 def _find_omittable_fields(kind: type[msgspec.Struct]) -> frozenset[str]:
     """Return the names of the fields of a struct type that may be left out if they are empty.
 
-    Only a field whose default is empty qualifies. Any other would get its default when a client sends the definition
-    back, and that change would restart the tasks.
+    Only a field whose default is empty qualifies. If any other were left out, it would get its non-empty default when a
+    client sends the definition back, and that change would restart the tasks.
     """
     defaults = {
         field.name: field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()

@@ -1,8 +1,8 @@
 """Checks a change to apps, pods, groups and jobs on the client, for Marathons that offer no dry run.
 
-The result is a `Verdict`, as from the dry run `POST /v2/verdict`: the reasons to refuse the change, its probable
-mistakes, and what it would do. Apache's Marathon and our releases before 0.4 lack that route. Without the server, the
-preview cannot take the user's rights, secrets or running deployments into account.
+Apache's Marathon and our releases before 0.4 lack the dry run `POST /v2/verdict`. The result is a `Verdict`, as from
+that route: the reasons to refuse the change, its probable mistakes, and what it would do. A `ChangeReview` collects
+these. Without the server, the preview cannot take the user's rights, secrets or running deployments into account.
 """
 
 from __future__ import annotations
@@ -63,6 +63,7 @@ def preview_change(
             review.refuse(ValidationError(*violations), edits[0].id if len(edits) == 1 else "")
         root = new
 
+    # The stored jobs are not known here, so each job is compared with None, as if it were new.
     for raw in change.jobs:
         try:
             review.compare_job(None, admit_job(raw, setup or _LENIENT))
@@ -107,5 +108,6 @@ def _validate_tree(old: Group, new: Group, setup: Setup, services: ClusterServic
         yield from find_dns_conflicts(old, new, is_own=lambda _: True)
     yield from validate_group(new, old)
     for _, spec in find_touched_specs(old, new).values():
+        # A resident app or pod has persistent volumes, for which Marathon must be able to reserve resources.
         if spec and spec.resident and not setup.reserves:
             yield make_reservation_violation(spec)
