@@ -152,14 +152,17 @@ class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
         For an app in a deployment group, the id is that of its parent group in Marathon. So the blue and the green
         version of an app count as one owner.
         """
-        return (self.app.rpartition("/")[0] if self.deployment_group else self.app, self.deployment_group, self.index)
+        owner_id = self.app.rpartition("/")[0] if self.deployment_group else self.app
+        return (owner_id, self.deployment_group, self.index)
 
     @property
     def claims(self) -> set[IngressClaim]:
         """The host names, each with each path, and the service port that this route needs for itself."""
         paths = [path.lower() for path in self.paths] or ["/"]
         claims = {IngressClaim(f"host name {host}", path) for host in self.hosts for path in paths}
-        return claims | ({IngressClaim(f"port {self.port}")} if self.port else set())
+        if self.port:
+            claims.add(IngressClaim(f"port {self.port}"))
+        return claims
 
 
 class IngressClaim(NamedTuple):
@@ -247,8 +250,10 @@ def _parse_basic_auth(text: str) -> str:
 
     No password would match a hash that has lost some characters.
     """
+    # The hash is in the format of crypt(3): `$METHOD$SALT$DIGEST`. The methods are MD5, SHA-256 and SHA-512.
     _, method, _, digest = text.split("$")
-    if len(digest) != {"1": 22, "5": 43, "6": 86}.get(method):
+    digest_lengths = {"1": 22, "5": 43, "6": 86}
+    if len(digest) != digest_lengths.get(method):
         raise ValueError
     return text
 
@@ -257,7 +262,8 @@ def _parse_host_names(text: str) -> list[str]:
     return list(dict.fromkeys(name.removesuffix(".") for name in _parse_words(text.lower())))
 
 
-_BOOLEAN, _PATH = "true or false", "a path of letters, digits and /._~-"
+_BOOLEAN = "true or false"
+_PATH = "a path of letters, digits and /._~-"
 _LABELS: dict[str, tuple[str, Callable[[str], Any], str]] = {
     "GROUP": ("groups", lambda text: _parse_words(text) if text else [], "names with commas"),
     "VHOST": ("hosts", _parse_host_names, "up to 50 host names with commas, without wildcards"),
@@ -320,10 +326,14 @@ def compute_exposure(app: App) -> Exposure:
         return Exposure()
 
     labels_by_port, problems = _group_labels_by_port(app)
-    routes, refused = list[IngressRoute](), list[IngressRoute]()
-    service_ports, check_protocols = app.service_ports, _collect_check_protocols(app)
+    routes: list[IngressRoute] = []
+    refused: list[IngressRoute] = []
+    service_ports = app.service_ports
+    check_protocols = _collect_check_protocols(app)
+
     for index, (port, labels) in enumerate(zip(app.ports, labels_by_port, strict=True)):
-        enabled_label, port_problems = labels.pop("ENABLED", None), list[LabelProblem]()
+        port_problems: list[LabelProblem] = []
+        enabled_label = labels.pop("ENABLED", None)
         try:
             if enabled_label and not _parse_boolean(app.labels[enabled_label].strip()):
                 continue
@@ -371,11 +381,14 @@ def _group_labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelPro
     whole app applies to each port that has no such label of its own.
     """
     app_wide_labels = {suffix: f"HAPROXY_{suffix}" for suffix in APP_LABELS if f"HAPROXY_{suffix}" in app.labels}
-    by_port, problems = [dict(app_wide_labels) for _ in app.ports], []
+    by_port = [dict(app_wide_labels) for _ in app.ports]
+    problems: list[LabelProblem] = []
+
     for name in sorted(name for name in app.labels if name.startswith("HAPROXY_")):
         if match := _PORT_LABEL.fullmatch(name):
-            if int(match[1]) < len(by_port):
-                by_port[int(match[1])][match[2]] = name
+            port_index, suffix = int(match[1]), match[2]
+            if port_index < len(by_port):
+                by_port[port_index][suffix] = name
             else:
                 reason = f"is ignored: the app has no port with the index {match[1]}"
                 problems.append(LabelProblem(LabelFault.NO_SUCH_PORT, name, reason))
@@ -412,7 +425,7 @@ def _parse_route_fields(app: App, index: int, labels: dict[str, str], problems: 
             except (ValueError, msgspec.ValidationError):
                 problems.append(LabelProblem(LabelFault.BAD_VALUE, name, f"must be {expected}", index))
         elif (suffix, value) in (("BIND_ADDR", "*"), ("BIND_ADDR", "0.0.0.0")):
-            continue
+            continue  # This asks for all addresses, so it restricts nothing.
         elif _RESTRICTS_ACCESS.search(f"{suffix} {value}"):
             reason = "is not supported, and may restrict access; remove it"
             problems.append(LabelProblem(LabelFault.MAY_RESTRICT, name, reason, index))
@@ -500,14 +513,19 @@ def find_new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tupl
     Another group may belong to a different load balancer, which supports more labels.
     """
     for old, new in changed:
-        if old and old.labels != new.labels and (new_exposure := compute_exposure(new)).refused:
-            served_before = {route.index for route in compute_exposure(old).routes}
-            refused_now = {
-                route.index for route in new_exposure.refused if USUAL_GROUPS.intersection(route.groups or [INTERNAL])
-            }
-            for problem in new_exposure.label_problems:
-                if problem.ends_service and problem.port_index in served_before and problem.port_index in refused_now:
-                    yield new.id, problem.sentence
+        if not old or old.labels == new.labels:
+            continue
+        new_exposure = compute_exposure(new)
+        if not new_exposure.refused:
+            continue
+
+        served_before = {route.index for route in compute_exposure(old).routes}
+        refused_now = {
+            route.index for route in new_exposure.refused if USUAL_GROUPS.intersection(route.groups or [INTERNAL])
+        }
+        for problem in new_exposure.label_problems:
+            if problem.ends_service and problem.port_index in served_before and problem.port_index in refused_now:
+                yield new.id, problem.sentence
 
 
 def find_new_conflicts(
@@ -537,18 +555,16 @@ def find_new_conflicts(
         rivals = (app for owner, app in holders.get(claim, {}).items() if owner != route.owner and app != route.app)
         if rival := next(rivals, None):
             yield route.app, f"{claim} belongs to {rival}"
-        elif claim.name in foreign_by_name and foreign_by_name[claim.name][1] != route.app:
+        elif claim.name in foreign_by_name:
             held, holder = foreign_by_name[claim.name]
-            yield route.app, f"{held} belongs to {holder}"
+            if holder != route.app:
+                yield route.app, f"{held} belongs to {holder}"
 
 
 def _find_new_claims(old: App | None, new: App) -> Iterator[tuple[IngressClaim, IngressRoute]]:
     """Yield each claim of the new definition, with its route, unless the same owner held it in the old definition."""
-    held = {
-        (claim, route.owner)
-        for route in (_list_claiming_routes(old) if old else ())
-        for claim in _claims_including_group(route)
-    }
+    old_routes = _list_claiming_routes(old) if old else ()
+    held = {(claim, route.owner) for route in old_routes for claim in _claims_including_group(route)}
     for route in _list_claiming_routes(new):
         yield from ((claim, route) for claim in _claims_including_group(route) if (claim, route.owner) not in held)
 
@@ -556,4 +572,7 @@ def _find_new_claims(old: App | None, new: App) -> Iterator[tuple[IngressClaim, 
 def _claims_including_group(route: IngressRoute) -> set[IngressClaim]:
     """Return a route's claims, plus a claim to its deployment group if it has one."""
     parent, group, index = route.owner
-    return route.claims | ({IngressClaim(f"deployment group {parent}/{group}", f":{index}")} if group else set())
+    if not group:
+        return route.claims
+    # The port's index takes the place of a path.
+    return route.claims | {IngressClaim(f"deployment group {parent}/{group}", f":{index}")}

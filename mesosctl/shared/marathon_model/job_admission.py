@@ -54,7 +54,9 @@ def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
     if too_large := find_excess(job, setup.limits, old):
         raise ValidationError(*too_large)
 
-    violations = [*_find_unknown_fields(raw, msgspec.to_builtins(job), ""), *_check_job_rules(job)]
+    violations = [*_find_unknown_fields(raw, msgspec.to_builtins(job), path=""), *_check_job_rules(job)]
+
+    # Check the equivalent app. `form` is its JSON.
     form = make_app_form(job)
     parse = partial(parse_app, form, network_name=setup.network_name)
     try:
@@ -80,10 +82,11 @@ def admit_schedule(raw: object) -> JobSchedule:
     Raise InvalidJson or ValidationError if it is wrong.
     """
     schedule = read(raw, JobSchedule)
-    if violations := [
-        *_find_unknown_fields(raw, msgspec.to_builtins(schedule), ""),
-        *_check_schedule_rules(schedule, ""),
-    ]:
+    violations = [
+        *_find_unknown_fields(raw, msgspec.to_builtins(schedule), path=""),
+        *_check_schedule_rules(schedule, path=""),
+    ]
+    if violations:
         raise ValidationError(*violations)
     return schedule
 
@@ -139,6 +142,7 @@ def _find_unknown_fields(raw: object, known: object, path: str) -> Iterator[Viol
             if name in known:
                 yield from _find_unknown_fields(value, known[name], field_path)
             elif field_path in _REFUSED:
-                yield from [Violation(field_path, _REFUSED[field_path])] if value else ()
+                if value:
+                    yield Violation(field_path, _REFUSED[field_path])
             elif value is not None and not name.startswith(COMMENTS) and not _READ_ONLY.fullmatch(field_path):
                 yield Violation(field_path, "is not a known field", Code.UNKNOWN_FIELD, suggest_job_field(name, known))

@@ -38,10 +38,8 @@ def read(raw: object, form: type[Read]) -> Read:
 
     Raise InvalidJson with the first error in each top-level field.
     """
-    normalized, errors_by_field = (
-        _get_form_enumerations(form).correct_case(_normalize_json(raw)),
-        dict[str, Violation](),
-    )
+    normalized = _get_form_enumerations(form).correct_case(_normalize_json(raw))
+    errors_by_field: dict[str, Violation] = {}
 
     # msgspec stops at the first error. To find the others, remove the faulty top-level field and try again.
     while True:
@@ -131,7 +129,9 @@ def _translate_error(message: str) -> Violation:
     parsed = _MESSAGE.fullmatch(message)
     assert parsed is not None
     what, where = parsed["what"], parsed["where"] or "$"
-    path = re.sub(r"\[(\d+)\]", r"(\1)", where.removeprefix("$").replace("[...]", "")).replace(".", "/")
+    # msgspec writes `[...]` for the key of a dict, which it does not report.
+    location = where.removeprefix("$").replace("[...]", "")
+    path = re.sub(r"\[(\d+)\]", r"(\1)", location).replace(".", "/")
 
     if missing := re.fullmatch(r"Object missing required field `(.*)`", what):
         return Violation(f"{path}/{missing[1]}", "error.path.missing")

@@ -118,9 +118,8 @@ class VipFault(NamedTuple):
     reason: str
 
     def __str__(self) -> str:
-        return (
-            f"{re.sub(r'[^A-Za-z0-9_]', '?', self.label[:40])} of port {self.port_index} is not served: {self.reason}"
-        )
+        printable_label = re.sub(r"[^A-Za-z0-9_]", "?", self.label[:40])
+        return f"{printable_label} of port {self.port_index} is not served: {self.reason}"
 
 
 class NameClaim(NamedTuple):
@@ -182,7 +181,7 @@ def _hash_text(text: str, length: int) -> str:
 
 def is_shortened(id: str) -> bool:
     """Return whether an id is too long for one label of a DNS name."""
-    return len(id) - 1 > _LONGEST_LABEL
+    return len(id) - 1 > _LONGEST_LABEL  # The leading slash does not count.
 
 
 def app_names(id: str) -> tuple[str, ...]:
@@ -221,15 +220,21 @@ def task_name(app_id: str, task_id: str, agent_id: str) -> str:
     It consists of the app's name, a hash of the task's id, and the last part of the agent's id.
     """
     suffix = f"-{_hash_text(task_id, 5)}-{make_dns_label(agent_id.rpartition('-')[2])[:20]}"
-    return make_dns_label(make_dns_label(_reverse_id(app_id))[: _LONGEST_LABEL - len(suffix)] + suffix)
+    app_label = make_dns_label(_reverse_id(app_id))
+    return make_dns_label(app_label[: _LONGEST_LABEL - len(suffix)] + suffix)
 
 
 def vip_labels(spec: RunSpec) -> tuple[list[VipLabel], list[str]]:
     """Return the valid VIPs of an app or a pod, and a message for each of its invalid VIP labels."""
     parsed = list(_parse_vip_labels(spec))
-    return [vip for vip in parsed if isinstance(vip, VipLabel)], [
-        str(vip) for vip in parsed if isinstance(vip, VipFault)
-    ]
+    vips = [vip for vip in parsed if isinstance(vip, VipLabel)]
+    messages = [str(fault) for fault in parsed if isinstance(fault, VipFault)]
+    return vips, messages
+
+
+def _list_valid_vips(spec: RunSpec) -> list[VipLabel]:
+    vips, _messages = vip_labels(spec)
+    return vips
 
 
 def uses_names(spec: RunSpec) -> bool:
@@ -237,7 +242,7 @@ def uses_names(spec: RunSpec) -> bool:
 
     It does if it has a VIP, or if it mentions one of those names, for example in its command or environment.
     """
-    vips, _ = vip_labels(spec)
+    vips = _list_valid_vips(spec)
     fields = msgspec.to_builtins(spec)
     # Skip the fields that hold ids and host names, which may happen to look like the cluster's DNS names.
     for unrelated in ("id", "dependencies", "constraints", "scheduling"):
@@ -281,8 +286,8 @@ def find_foreign_vips(old: RunSpec | None, new: RunSpec, is_own: Callable[[str],
     `is_own` says whether the user may change a path. The app's own id without slashes is always allowed: for the app
     `/shop/db`, `shopdb` is only another way to write `/shop/db`.
     """
-    old_names = {vip.name for vip in vip_labels(old)[0]} if old else set()
-    for vip in vip_labels(new)[0]:
+    old_names = {vip.name for vip in _list_valid_vips(old)} if old else set()
+    for vip in _list_valid_vips(new):
         if vip.name not in old_names and not is_own(vip.path) and vip.name != new.id.replace("/", ""):
             yield vip
 
@@ -296,9 +301,10 @@ def collect_name_claims(spec: RunSpec) -> set[NameClaim]:
     dns_claims = {NameClaim(f"{name}.{DOMAIN}", spec.id, (spec.id,)) for name in names_of(spec)}
 
     vip_claims: set[NameClaim] = set()
-    for vip in vip_labels(spec)[0]:
+    for vip in _list_valid_vips(spec):
         is_foreign = vip.path != top_group and not is_below(top_group, vip.path)
-        vip_claims.add(NameClaim(f"{vip.name}.{VIP_DOMAIN}", spec.id, (parent(spec.id), vip.path), is_foreign))
+        sharing = (parent(spec.id), vip.path)
+        vip_claims.add(NameClaim(f"{vip.name}.{VIP_DOMAIN}", spec.id, sharing, is_foreign))
     return dns_claims | vip_claims
 
 
@@ -312,16 +318,16 @@ def find_lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
     wins, so `/shop/web` gets `web-shop` before `/web-shop` does. No app gets a name that a task in another top group
     could have.
     """
-    holders, lost = dict[str, NameClaim](), dict[str, dict[str, str]]()
     all_specs = list(specs)
-    all_claims, task_owners = (
+    task_owners = _index_by_task_prefix(all_specs)
+    ranked_claims = sorted(
         (claim for spec in all_specs for claim in collect_name_claims(spec)),
-        _index_by_task_prefix(all_specs),
+        key=lambda candidate: (candidate.is_foreign, -candidate.app.count("/"), candidate.app, candidate),
     )
 
-    for claim in sorted(
-        all_claims, key=lambda candidate: (candidate.is_foreign, -candidate.app.count("/"), candidate.app, candidate)
-    ):
+    holders: dict[str, NameClaim] = {}
+    lost: dict[str, dict[str, str]] = {}
+    for claim in ranked_claims:
         if owner := _find_task_owner(claim, task_owners):
             lost.setdefault(claim.app, {})[claim.name] = owner
             continue
@@ -339,11 +345,11 @@ def find_taken_names(
     `changed` has the old and the new definition of each app. `is_own` says whether the user may change the app with a
     given id. Two apps can share a VIP only if the user may change both.
     """
-    new_claims = [
-        claim
-        for old, new in changed
-        for claim in sorted(collect_name_claims(new) - (collect_name_claims(old) if old else set()))
-    ]
+    new_claims: list[NameClaim] = []
+    for old, new in changed:
+        claims = collect_name_claims(new)
+        old_claims = collect_name_claims(old) if old else set()
+        new_claims += sorted(claims - old_claims)
     if not new_claims:
         return
 
@@ -351,18 +357,18 @@ def find_taken_names(
     # For each name, the first app with each sharing key.
     holders: dict[str, dict[tuple[str, ...], str]] = {}
     # For each name, the first app that has it and that the user may not change.
-    foreign_holders: dict[str, str] = {}
+    other_users_holders: dict[str, str] = {}
     for claim in (claim for spec in all_specs for claim in sorted(collect_name_claims(spec))):
         holders.setdefault(claim.name, {}).setdefault(claim.sharing, claim.app)
         if not is_own(claim.app):
-            foreign_holders.setdefault(claim.name, claim.app)
+            other_users_holders.setdefault(claim.name, claim.app)
 
     task_owners = _index_by_task_prefix(all_specs)
     for new_claim in new_claims:
         # Three kinds of app can stand in the way: one that cannot share the name with this app, one that the user may
         # not change, and one whose task could have that name. The first that is found is reported.
         rivals = (app for sharing, app in holders.get(new_claim.name, {}).items() if sharing != new_claim.sharing)
-        candidates = chain(rivals, (foreign_holders.get(new_claim.name), _find_task_owner(new_claim, task_owners)))
+        candidates = chain(rivals, (other_users_holders.get(new_claim.name), _find_task_owner(new_claim, task_owners)))
         if holder := next((app for app in candidates if app and app != new_claim.app), None):
             yield new_claim.app, new_claim.name, holder
 
@@ -378,5 +384,8 @@ def _find_task_owner(claim: NameClaim, owners: dict[str, str]) -> str | None:
     `owners` is the result of `_index_by_task_prefix`.
     """
     match = _TASK_NAME.fullmatch(claim.name.removesuffix(f".{DOMAIN}"))
-    owner = owners.get(match["app"][:_KEPT_IN_TASK_NAME].rstrip("-")) if match else None
-    return owner if owner and owner.split("/")[1] != claim.app.split("/")[1] else None
+    if not match:
+        return None
+    owner = owners.get(match["app"][:_KEPT_IN_TASK_NAME].rstrip("-"))
+    is_in_other_top_group = owner and owner.split("/")[1] != claim.app.split("/")[1]
+    return owner if is_in_other_top_group else None

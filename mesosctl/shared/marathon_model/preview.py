@@ -34,7 +34,7 @@ from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.service_ports import keep_service_ports
 from mesosctl.shared.marathon_model.validation import validate_group
 
-_LENIENT = Setup("default", ("gpu_resources",), apache_mesos=True, secrets=True)
+_LENIENT = Setup(network_name="default", features=("gpu_resources",), apache_mesos=True, secrets=True)
 """The settings that are assumed for Apache's Marathon. They allow as much as possible."""
 _NO_SERVICES = ClusterServices()
 
@@ -52,16 +52,19 @@ def preview_change(
     model does not accept is only checked for unknown fields.
     """
     review = ChangeReview(services)
-    old = root = put_all(Group(), _parse_stored_specs(stored))
+    original = put_all(Group(), _parse_stored_specs(stored))
+    current = original
 
     for edits in split_into_requests(change):
-        draft = TreeDraft(root, setup or _LENIENT)
+        draft = TreeDraft(current, setup or _LENIENT)
         # `stored` has no empty groups, so the removal of an unknown id may be valid. Skip it instead of refusing it.
-        review.apply(draft, (edit for edit in edits if edit.kind != "removal" or _exists(root, edit.id)))
-        new = _with_kept_ports(root, draft.tree)
-        if setup and (violations := list(_validate_tree(root, new, setup, services))):
-            review.refuse(ValidationError(*violations), edits[0].id if len(edits) == 1 else "")
-        root = new
+        review.apply(draft, (edit for edit in edits if edit.kind != "removal" or _exists(current, edit.id)))
+        edited = _with_kept_ports(current, draft.tree)
+        if setup and (violations := list(_validate_tree(current, edited, setup, services))):
+            # The refusal can name an app only if the request has a single edit.
+            refused_id = edits[0].id if len(edits) == 1 else ""
+            review.refuse(ValidationError(*violations), refused_id)
+        current = edited
 
     # The stored jobs are not known here, so each job is compared with None, as if it were new.
     for raw in change.jobs:
@@ -72,7 +75,7 @@ def preview_change(
 
     if setup is None:
         review.refusals.clear()
-    review.compare(old, root, change.restarts)
+    review.compare(original, current, change.restarts)
     return review.build_verdict()
 
 
@@ -86,7 +89,8 @@ def _parse_stored_specs(stored: Iterable[dict[str, Any]]) -> Iterator[RunSpec]:
     Definitions that cannot be parsed are skipped too, because a later release of Marathon may have written them.
     """
     for raw in stored:
-        if raw.get("id") != ROOT and not raw.keys() & {"apps", "groups"}:
+        is_group = raw.get("id") == ROOT or "apps" in raw or "groups" in raw
+        if not is_group:
             with suppress(ModelError):
                 yield parse_pod(raw) if "containers" in raw else parse_app(raw)
 
