@@ -1,8 +1,16 @@
 """The output of `mesosctl restore --app`, which restores single apps from a backup into a running cluster.
 
 The operation in `operations/recovery/apps/` makes a plan, and this module turns it into text and into the JSON
-document. For each app, the plan may have a *comeback* (the app is missing, and will be created again) and a *refill*
-(its volumes will be filled with the backup's data). An *obstacle* is a reason why an app comes back scaled to 0.
+document. The plan has an `AppPlan` for each app, with these parts:
+
+    saved        the app as it is in the backup; `saved.instances` are the instances whose volumes were saved
+    comeback     set if the app is missing, and will be created again
+    obstacle     why it will come back scaled to 0, if it will
+    refill       set if its volumes will be filled with the backup's data
+    loss         set if it has lost a volume since the backup, and keeps the empty replacement
+    unavailable  its instances whose volumes no agent reports; an instance's `site` is where its volumes are
+
+An agent's *trash* keeps destroyed volumes for a while. A volume in the trash has an id there, its `entry`.
 """
 
 from __future__ import annotations
@@ -45,6 +53,7 @@ _SECRETS = {
     SecretState.DIFFERS: "differs from the backup's, and will keep its current value",
     SecretState.UNKNOWN: "cannot be compared with the backup's, and will keep its current value",
 }
+"""For each state of a secret, the end of the sentence "the secret NAME …"."""
 _OBSTACLES = {
     Obstacle.NO_DATA: "the backup lacks the data of its volumes",
     Obstacle.NO_AGENT: "its constraints allow none of this cluster's agents",
@@ -54,6 +63,8 @@ _OBSTACLES = {
 
 @dataclass
 class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
+    """Prints the plan and the outcome of `restore --app`. `archive` is the contents of the backup `file`."""
+
     file: Path
     archive: Contents
 
@@ -86,13 +97,12 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
             echo("Nothing is missing, so nothing was changed")
 
     def document(self, plan: RestoreAppsPlan | None, outcome: Outcome | None) -> Fields:
-        """Return the JSON document: the backup's contents and, if there is a plan, what happens to each app and
-        volume.
-        """
+        """Return the JSON document: the backup's contents and, given a plan, what happens to each app and volume."""
         fields = contents_document(self.file, self.archive)
         if not plan:
             return fields
 
+        # `plan.arrival` is set only if the backup is restored into another kind of Mesos.
         return fields | {
             "apps": list(map(_app_document, plan.apps)),
             "secrets": [{"name": secret.name, "state": secret.state} for secret in plan.secrets],
@@ -129,6 +139,7 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
             advice = f". {_advise_on_mismatched_secret(secret.name)}" if secret.name in plan.mismatched_secrets else ""
             yield click.style(f"the secret {secret.name} {_SECRETS[secret.state]}{advice}", fg=colour)
 
+    # The endangered entries of the trash may be deleted to make room for the restored data.
     yield from map(format_endangered_entry, plan.endangered)
     for volume in plan.newer:
         next_step = _advise_on_newer_volume(volume, plan)
@@ -144,9 +155,10 @@ def _advise_on_mismatched_secret(name: str) -> str:
 
 
 def _advise_on_newer_volume(volume: StoredVolume, plan: RestoreAppsPlan) -> str:
-    """Return how the user can get at a volume whose data may be newer than the backup's."""
+    """Return advice on how to retrieve the data of a volume that may be newer than the backup."""
     if any(endangered.entry == volume for endangered in plan.endangered):
         return "export it before you continue"
+    # `volume restore` works only for a trash entry, and only if its app will have a volume on the same disk.
     if volume.entry and plan.is_within_reach(volume):
         return f"to get them: mesosctl volume restore {volume.entry}"
     name = volume.entry or f"'{printable(volume.id)}'"
@@ -185,10 +197,10 @@ def _describe_existing_app(app: AppPlan) -> Iterator[str]:
 
 
 def _describe_refill(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
-    """Yield the lines about filling an app's volumes: where each saved volume goes, and which instances are
-    affected.
-    """
+    """Yield the lines about filling an app's volumes: where each saved one goes, and which instances are affected."""
+    # For each saved volume, the existing volume whose data it replaces. An app that is created again has none.
     existing = {} if app.comeback else {item.saved: item.volume for item in refill.replacements}
+
     for site in (instance.site for instance in refill.lost if instance.site):
         fate = "will be given up, and another created; if that host returns, its task is killed and the volume released"
         yield click.style(f"{refill.app}: the volume on {printable(site.host)} {fate}", fg="red")
@@ -233,6 +245,9 @@ def _suggest_next_step(app: AppPlan) -> str:
         return f"{id} has no data yet. Next: `mesosctl volume restore` or `volume import` if you have any, then {scale}"
     if app.obstacle is Obstacle.OTHER_MESOS:
         return f"{id} is scaled to 0. Next: apply a corrected definition"
+
+    # `app.instances` is the number of instances after the restore. The app is idle if it had some in the backup, and
+    # has none now.
     is_idle = not app.instances and app.saved.spec.instances
     return f"{id} is scaled to 0. Next: {scale}" if app.refill and is_idle else ""
 

@@ -94,7 +94,11 @@ class StateImportView(View[StateImportPlan, StateImported]):
         return f"{self.file}, made on {self.archive.when} by {self.archive.by}"
 
     def show_plan(self, plan: StateImportPlan, *, dry_run: bool) -> None:
-        """List the files that will be written, after warnings about those in the export that will not be imported."""
+        """List the files that will be written, after warnings about those in the export that will not be imported.
+
+        Personal SSH keys are `withheld`. Local files that differ from the export's but must not be overwritten are
+        `kept`.
+        """
         for name in plan.withheld:
             echo(
                 f"warning: {name} is not imported, because SSH files are personal. If it is a key of "
@@ -116,6 +120,7 @@ class StateImportView(View[StateImportPlan, StateImported]):
         missing = ", ".join(map(str, outcome.missing))
         first = f"copy {missing}, which the inventory names, to this machine; then " if missing else ""
         echo(f"Wrote {plural(len(plan.files), 'file')}. Next: {first}mesosctl plan {self.inventory}")
+        # The import has written the exporter's SSH key, with which mesosctl logs in to the hosts.
         if plan.takes_operator_key:
             push = f"mesosctl keys push {self.inventory}"
             echo(f"This machine logs in with the SSH key of {self.archive.by}. To get its own: {push}")

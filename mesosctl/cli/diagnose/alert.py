@@ -45,6 +45,7 @@ def send_test(inventory: Path, options: RunOptions) -> ExitCode:
         deliveries = alert_delivery.send_test(run, hosts)
     if run.report.interrupted:
         raise KeyboardInterrupt
+
     test = AlertTest(deliveries, run.report)
     render(test, options.output, text=_show, document=_document)
     return ExitCode.OK if test.has_passed else ExitCode.FAILED

@@ -29,7 +29,7 @@ from mesosctl.tasks.mesos import logins
 COLUMNS = ("TIME (UTC)", "RUN", "WHO", "ACTION", "RESULT", "CHANGED", "TOOK", "FAILED")
 
 Entry = dict[str, Any]
-"""The record of a run, or of a request to an API."""
+"""The record of a run, or of a request to an API. Only that of a run has the key `run`."""
 
 
 @click.command()
@@ -74,6 +74,7 @@ def audit(
     needs_requests = bool(requests or login)
     is_table = options.output == "text" and not run_id
     shows_requests_by_default = requests is None and is_table
+    # Only a secured cluster with user accounts (`logins.are_used`) shows its requests by default.
     if needs_requests or (shows_requests_by_default and logins.are_used(cluster)):
         logged, is_complete = _fetch_requests(inventory, options, last, login, required=needs_requests)
         entries = sort_by_time(logged if login else [*entries, *logged])
@@ -149,7 +150,7 @@ def _report_failed_hosts(report: Report, consequence: str = "") -> None:
 
 
 def _show_run(record: Entry) -> None:
-    """Print all fields of one run, and then each changed resource with its hosts."""
+    """Print all fields of one run, and then each file, package or service that it changed, with the hosts."""
     for key, value in record.items():
         if key != "changes":
             echo(f"{key + ':':<14}{_format_value(value)}")
@@ -160,6 +161,7 @@ def _show_run(record: Entry) -> None:
 
 
 def _run_row(record: Entry) -> tuple[str, ...]:
+    """Return a run's cells for `COLUMNS`."""
     return (
         record.get("time", "")[:16].replace("T", " "),
         short_id(record["run"]),
@@ -173,6 +175,7 @@ def _run_row(record: Entry) -> tuple[str, ...]:
 
 
 def _request_row(request: Entry) -> tuple[str, ...]:
+    """Return a request's cells for `COLUMNS`. Those that apply only to runs are empty."""
     who = f"{request['login'] or '-'} from {request['address'] or '-'}"
     action = f"{request['service']}: {request['action']} {request['object']}"
     return (request["time"][:16].replace("T", " "), "", who, action, request["result"], "", "", "")

@@ -57,6 +57,7 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     proxy are listed, but do not affect the exit code.
     """
     session = Session(inventory, options)
+    # Learn what was changed from other operators' machines, so that the diagnosis uses the current settings.
     session.catch_up()
     with session.run("doctor") as run:
         result = examine(run, probe=not no_probe)
@@ -91,13 +92,13 @@ def _show_examination(cluster: Cluster, result: Examination) -> None:
 
 
 def _summarize(cluster: Cluster, result: Examination) -> Iterator[str]:
-    """Yield the lines below the causes: their effects, other observations, the results of the probes, and the
-    verdict.
-    """
+    """Yield the lines below the causes: their effects, other observations, the probes' results, and the verdict."""
     yield from describe_effects(result.status)
     yield from _overload_lines(result)
     yield from format_troubled_apps(result.status)
     yield from _old_proxy_lines(result.old_proxy_tasks)
+
+    # Mention certificates that expire soon, unless a cause about a certificate or the CA has been shown already.
     if not any(cause.id in ("certificate", "authority") for cause in result.causes):
         yield from format_expiry_notices(cluster, result.status)
     if hosts := list_drained_agents(result.status):
@@ -142,6 +143,7 @@ def _overload_lines(result: Examination) -> Iterator[str]:
 
 
 def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
+    """Yield the lines about tasks that were started with proxy settings that have changed since."""
     if not tasks:
         return
     yield click.style("Tasks that still have an old proxy or login:", fg="yellow")
@@ -151,7 +153,10 @@ def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
 
 
 def _describe_client_probes(ways: ClientWays) -> Iterator[str]:
-    """Yield a line about the URLs, and a line about the DNS names and VIPs, that the probes have reached."""
+    """Yield a line about the URLs, and a line about the DNS names and VIPs, that the probes have reached.
+
+    `ways` has the results of probing each way in which a client can reach an app.
+    """
     if served := [probe for probe in ways.urls if not probe.fault]:
         urls, hosts = {probe.url for probe in served}, {probe.host for probe in served}
         yield f"URLs: {len(urls)} led to a task through {plural(len(hosts), 'ingress host')}"

@@ -1,7 +1,8 @@
 """The command `mesosctl explain`, which prints what the id of a check, a refusal or a failure means.
 
-Every problem that mesosctl reports has a stable id, such as `agent-removed`. The explanations come from the catalogue
-in `mesosctl/problems/`.
+Every problem that mesosctl reports has a stable id, such as `agent-removed`. A refusal is a problem that stops a
+command before it changes anything. The explanations come from the catalogue in `mesosctl/problems/`, which has a
+`Declaration` for each problem.
 """
 
 from __future__ import annotations

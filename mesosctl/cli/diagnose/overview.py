@@ -1,7 +1,10 @@
 """The commands `mesosctl nodes` and `mesosctl tasks`, which list the agents and the tasks of a cluster as tables.
 
-Both compare the resources that are allocated to tasks with what is really in use. The data comes from
-`inspection/apps/overview.py`; this module formats it.
+Both compare the `RESOURCES` (CPUs, memory and disk) that are allocated to tasks with what is really in use. The data
+comes from `inspection/apps/overview.py`; this module formats it. If a table is too wide for the terminal, its rows
+continue on a second line, which begins with the column at the index `fold`.
+
+Clusterd, which the help mentions, is a fork of Apache Mesos.
 """
 
 from __future__ import annotations
@@ -110,6 +113,7 @@ def _show_tasks(listing: TaskListing) -> None:
 
 def _node_row(node: AgentOverview) -> tuple[str, ...]:
     """Return an agent's row: host, state, number of tasks, and for each resource its allocation and its real use."""
+    # `in_inventory` is None if there is no inventory to compare with.
     state = f"{node.state},unlisted" if node.in_inventory is False else node.state
     cells = [node.host, state, str(node.tasks)]
     for name in RESOURCES:

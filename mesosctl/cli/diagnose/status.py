@@ -6,8 +6,8 @@ With `--output json` it prints the following, where a class name stands for the 
     {"cluster": name, "green": bool, "hosts": [HostStatus], "ensemble": Ensemble or null, "masters": Masters or null,
      "marathon": Marathons or null, "open_ports": [number], "out_of_date": null or {"id": …, "what": …, "fix": …}}
 
-`open_ports` are the ports that accept changes without a password. `out_of_date` is set if the inventory or the secrets
-on this machine are older than the cluster's.
+`green` is true if the cluster is healthy. `open_ports` are the ports that accept changes without a password.
+`out_of_date` is set if the inventory or the secrets on this machine are older than the cluster's.
 """
 
 from __future__ import annotations
