@@ -73,8 +73,11 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
         show_list(
             f"From {self.file}, made on {archive.when} by {archive.by}, into {self.cluster.name}:", _describe_plan(plan)
         )
-        # `SPLIT_DATA` is left out. The user has to accept it with --accept, and accepted refusals are printed anyway.
-        show_warnings(plan.verdict, {mistake.code for mistake in plan.verdict.mistakes} - {Code.SPLIT_DATA})
+
+        # Show the probable mistakes that Marathon has found as warnings, except `SPLIT_DATA`. The user has to accept
+        # that one with --accept, and the operation itself prints whatever was accepted.
+        mistake_codes = {mistake.code for mistake in plan.verdict.mistakes}
+        show_warnings(plan.verdict, mistake_codes - {Code.SPLIT_DATA})
 
     def show_outcome(self, plan: RestoreAppsPlan, outcome: Outcome) -> None:
         restored = [app.saved.id for app in plan.apps if app.comeback or app.refill]
@@ -122,17 +125,22 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
     for group in plan.groups:
         yield f"the group {group['id']} will be created"
     for app in plan.apps:
-        yield from _describe_comeback(app.comeback) if app.comeback else _describe_existing_app(app)
+        if app.comeback:
+            yield from _describe_comeback(app.comeback)
+        else:
+            yield from _describe_existing_app(app)
         if app.refill:
             yield from _describe_refill(app, app.refill)
-        yield from (
-            _describe_previous_data(previous) for previous in plan.previous if previous.volume.app == app.saved.id
-        )
+        for previous in plan.previous:
+            if previous.volume.app == app.saved.id:
+                yield _describe_previous_data(previous)
 
     if plan.jobs:
         yield f"jobs are not restored ({list_some(plan.jobs, 'in all')}); if one is missing, use mesosctl job apply"
-    for risk in plan.arrival.risks if plan.arrival else ():
-        yield click.style(str(risk), fg="yellow")
+    if plan.arrival:
+        # The backup comes from another kind of Mesos, so its apps may behave differently here.
+        for risk in plan.arrival.risks:
+            yield click.style(str(risk), fg="yellow")
     for secret in plan.secrets:
         if secret.state is not SecretState.SAME:
             colour = None if secret.state is SecretState.MISSING else "yellow"

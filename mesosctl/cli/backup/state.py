@@ -118,8 +118,8 @@ class StateImportView(View[StateImportPlan, StateImported]):
 
     def show_outcome(self, plan: StateImportPlan, outcome: StateImported) -> None:
         missing = ", ".join(map(str, outcome.missing))
-        first = f"copy {missing}, which the inventory names, to this machine; then " if missing else ""
-        echo(f"Wrote {plural(len(plan.files), 'file')}. Next: {first}mesosctl plan {self.inventory}")
+        first_step = f"copy {missing}, which the inventory names, to this machine; then " if missing else ""
+        echo(f"Wrote {plural(len(plan.files), 'file')}. Next: {first_step}mesosctl plan {self.inventory}")
         # The import has written the exporter's SSH key, with which mesosctl logs in to the hosts.
         if plan.takes_operator_key:
             push = f"mesosctl keys push {self.inventory}"

@@ -40,7 +40,9 @@ def send_test(inventory: Path, options: RunOptions) -> ExitCode:
     """
     session = Session(inventory, options, uses_proxy=False)
     hosts = alert_delivery.select_senders(session.cluster, tuple(session.limit.hosts))
-    session.say(f"Sending a test alert from {host_list([host.name for host in hosts], 60)}; this may take a minute.")
+    senders = host_list([host.name for host in hosts], width=60)
+    session.say(f"Sending a test alert from {senders}; this may take a minute.")
+
     with session.run("alert test") as run:
         deliveries = alert_delivery.send_test(run, hosts)
     if run.report.interrupted:

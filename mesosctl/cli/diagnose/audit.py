@@ -76,8 +76,8 @@ def audit(
     shows_requests_by_default = requests is None and is_table
     # Only a secured cluster with user accounts (`logins.are_used`) shows its requests by default.
     if needs_requests or (shows_requests_by_default and logins.are_used(cluster)):
-        logged, is_complete = _fetch_requests(inventory, options, last, login, required=needs_requests)
-        entries = sort_by_time(logged if login else [*entries, *logged])
+        logged_requests, is_complete = _fetch_requests(inventory, options, last, login, required=needs_requests)
+        entries = sort_by_time(logged_requests if login else [*entries, *logged_requests])
         if needs_requests and not is_complete:
             code = ExitCode.FAILED
 
@@ -115,9 +115,9 @@ def _show_table(entries: list[Entry], *, if_empty: str) -> None:
         echo(if_empty, err=True)
         return
     rows = [_run_row(entry) if "run" in entry else _request_row(entry) for entry in entries]
-    if any(row[-1] for row in rows):
+    has_failures = any(row[-1] for row in rows)  # the last column is FAILED
+    if has_failures:
         print_table([COLUMNS, *rows])
-    # Nothing has failed, so the column FAILED is left out.
     else:
         print_table([row[:-1] for row in (COLUMNS, *rows)])
 
@@ -157,13 +157,13 @@ def _show_run(record: Entry) -> None:
     if changes := record.get("changes"):
         echo("changes:")
         for resource, hosts in changes.items():
-            echo(f"  {resource}  on {host_list(hosts, 60)}")
+            echo(f"  {resource}  on {host_list(hosts, width=60)}")
 
 
 def _run_row(record: Entry) -> tuple[str, ...]:
     """Return a run's cells for `COLUMNS`."""
     return (
-        record.get("time", "")[:16].replace("T", " "),
+        _format_to_minute(record.get("time", "")),
         short_id(record["run"]),
         record.get("user", ""),
         record.get("action", ""),
@@ -178,7 +178,12 @@ def _request_row(request: Entry) -> tuple[str, ...]:
     """Return a request's cells for `COLUMNS`. Those that apply only to runs are empty."""
     who = f"{request['login'] or '-'} from {request['address'] or '-'}"
     action = f"{request['service']}: {request['action']} {request['object']}"
-    return (request["time"][:16].replace("T", " "), "", who, action, request["result"], "", "", "")
+    return (_format_to_minute(request["time"]), "", who, action, request["result"], "", "", "")
+
+
+def _format_to_minute(iso_time: str) -> str:
+    """Shorten an ISO 8601 time to the form `2025-01-31 14:05`."""
+    return iso_time[:16].replace("T", " ")
 
 
 def _format_value(value: Any) -> str:

@@ -40,6 +40,8 @@ from mesosctl.problems.documents import as_cause
 from mesosctl.support.text import host_list, list_some, plural
 from mesosctl.tasks.marathon import diagnoses
 
+_HOST_LIST_WIDTH = 60
+
 
 @click.command(short_help="Find out why the cluster is not healthy.")
 @inventory_option
@@ -102,7 +104,7 @@ def _summarize(cluster: Cluster, result: Examination) -> Iterator[str]:
     if not any(cause.id in ("certificate", "authority") for cause in result.causes):
         yield from format_expiry_notices(cluster, result.status)
     if hosts := list_drained_agents(result.status):
-        yield f"Drained: {host_list(hosts, 60)}; after the maintenance: mesosctl undrain {hosts[0]}"
+        yield f"Drained: {host_list(hosts, _HOST_LIST_WIDTH)}; after the maintenance: mesosctl undrain {hosts[0]}"
 
     if passed := sum(probe.verdict is ProbeVerdict.PASSED for probe in result.probes):
         yield (
@@ -110,9 +112,11 @@ def _summarize(cluster: Cluster, result: Examination) -> Iterator[str]:
             "reachable"
         )
     yield from _describe_client_probes(result.ways)
+
     skipped = [probe for probe in result.probes if probe.verdict is ProbeVerdict.NOT_PROBED]
     for reason in dict.fromkeys(probe.message for probe in skipped):
-        yield f"Not probed: {host_list((probe.host for probe in skipped if probe.message == reason), 60)}: {reason}"
+        skipped_hosts = (probe.host for probe in skipped if probe.message == reason)
+        yield f"Not probed: {host_list(skipped_hosts, _HOST_LIST_WIDTH)}: {reason}"
 
     yield f"doctor {cluster.name}: {format_verdict(result)}"
 
@@ -135,7 +139,7 @@ def format_verdict(result: Examination) -> str:
 def _overload_lines(result: Examination) -> Iterator[str]:
     if not result.overloaded:
         return
-    hosts = host_list(sorted(host.host for host in result.overloaded), 60)
+    hosts = host_list(sorted(host.host for host in result.overloaded), _HOST_LIST_WIDTH)
     highest = max(host.load_per_cpu for host in result.overloaded)
     yield f"{click.style('Overloaded', fg='yellow')}: {hosts}, with a load of up to {highest:g} per processor"
     if result.causes:
@@ -161,16 +165,17 @@ def _describe_client_probes(ways: ClientWays) -> Iterator[str]:
         urls, hosts = {probe.url for probe in served}, {probe.host for probe in served}
         yield f"URLs: {len(urls)} led to a task through {plural(len(hosts), 'ingress host')}"
     if passed := [probe for probe in ways.names if probe.has_passed]:
-        commands, containers = (sum(probe.client == client for probe in passed) for client in ("command", "container"))
+        commands = sum(probe.client == "command" for probe in passed)
+        containers = sum(probe.client == "container" for probe in passed)
         what = "a name and a VIP" if any(probe.result is NameResult.PASSED for probe in passed) else "a name"
         yield f"Names: {what} worked for command tasks on {plural(commands, 'agent')}, for containers on {containers}"
 
 
 def _show_problem(label: str, cause: Problem, colour: str) -> None:
-    where = host_list(filter(None, cause.hosts), 60)
+    where = host_list(filter(None, cause.hosts), _HOST_LIST_WIDTH)
     echo(f"{label} {click.style(cause.title, fg=colour, bold=True)}{f' on {where}' if where else ''}")
     for line in cause.text.splitlines():
-        echo(wrap_text(f"   {line}", 3))
+        echo(wrap_text(f"   {line}", indent=3))
     if cause.fix:
-        echo(wrap_text(f"   → {cause.fix}", 5))
+        echo(wrap_text(f"   → {cause.fix}", indent=5))
     echo()

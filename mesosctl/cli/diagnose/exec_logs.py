@@ -39,6 +39,8 @@ from mesosctl.operations.hosts.exec import EXIT_STATUS, ExecResult, execute
 from mesosctl.support.text import host_list
 
 HOST_COLOURS = ("cyan", "green", "magenta", "yellow", "blue")
+_HOST_LIST_WIDTH = 60
+_TIMESTAMP_WIDTH = len("2025-01-31 18:00:00.000 ")
 
 
 @click.command("exec", short_help="Run a command on the hosts.", context_settings={"allow_interspersed_args": False})
@@ -54,10 +56,10 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
     (`mesosctl exec 'df -h | head'`); several arguments are run as they are. Hosts with the same output are shown
     together. Exits with 0 if the command succeeded on all hosts. The audit log records who ran it.
     """
-    text = command[0] if len(command) == 1 else shlex.join(command)
+    command_line = command[0] if len(command) == 1 else shlex.join(command)
     session = Session(inventory, options, uses_proxy=False)
     if dry_run:
-        hosts = host_list((host.name for host in session.limit.hosts), 60)
+        hosts = host_list((host.name for host in session.limit.hosts), _HOST_LIST_WIDTH)
         return show_would_change(f"run the command as root on {hosts}", options.output)
 
     output_lock = threading.Lock()
@@ -69,20 +71,20 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
                 log_line(f"{prefixes[host]}{line}")
 
     with session.run("exec") as run:
-        outcomes = execute(run, text, on_line)
+        outcomes = execute(run, command_line, on_line)
     show = partial(_show_results, report=run.report, outputs=not stream)
-    render(outcomes, options.output, text=show, document=partial(_exec_document, text, report=run.report))
+    render(outcomes, options.output, text=show, document=partial(_exec_document, command_line, report=run.report))
     return choose_exit_code(run.report)
 
 
-def _exec_document(text: str, outcomes: Mapping[str, ExecResult], report: Report) -> dict[str, object]:
+def _exec_document(command_line: str, outcomes: Mapping[str, ExecResult], report: Report) -> dict[str, object]:
     def failure_document(host: str) -> dict[str, str] | None:
         host_failure = report.hosts[host].failure
         return asdict(host_failure) if host_failure else None
 
     return {
         "cluster": report.cluster,
-        "command": text,
+        "command": command_line,
         "hosts": {
             name: {"status": outcome.status, "output": "\n".join(outcome.lines), "failure": failure_document(name)}
             for name, outcome in outcomes.items()
@@ -94,14 +96,19 @@ def _show_results(outcomes: Mapping[str, ExecResult], report: Report, *, outputs
     """Print the hosts' outputs if `outputs` is set, and then the hosts that failed, grouped by their error."""
     if outputs:
         _show_outputs(outcomes)
+    # A non-zero exit status is already shown in the heading of a host's output.
+    _show_failures(report, omit_exit_status=outputs)
 
+
+def _show_failures(report: Report, *, omit_exit_status: bool = False) -> None:
+    """Print the hosts that failed, grouped by their error."""
     failed: dict[tuple[str, str], list[str]] = {}
     for name, host in report.hosts.items():
-        # A non-zero exit status is already shown in the heading of the host's output.
-        if host.failure and not (outputs and host.failure.cause == EXIT_STATUS):
+        if host.failure and not (omit_exit_status and host.failure.cause == EXIT_STATUS):
             failed.setdefault((f"{host.failure.cause}: {host.failure.message}", host.failure.fix), []).append(name)
+
     for (what, fix), hosts in failed.items():
-        echo(click.style(f"{host_list(hosts, 60)}: {what}", fg="red"), err=True)
+        echo(click.style(f"{host_list(hosts, _HOST_LIST_WIDTH)}: {what}", fg="red"), err=True)
         if fix:
             echo(f"  → {fix}", err=True)
 
@@ -111,11 +118,13 @@ def _show_outputs(outcomes: Mapping[str, ExecResult]) -> None:
     groups: dict[tuple[int | None, tuple[str, ...]], list[str]] = {}
     for name, outcome in outcomes.items():
         groups.setdefault((outcome.status, tuple(outcome.lines)), []).append(name)
+
     for (status, lines), hosts in groups.items():
+        # These hosts have neither output nor an exit status, for example because they were not reached.
         if status is None and not lines:
             continue
         status_note, colour = ("", "green") if status == 0 else (f" (exit status {status})", "red")
-        echo(click.style(f"== {host_list(hosts, 60)}{status_note}", fg=colour, bold=True))
+        echo(click.style(f"== {host_list(hosts, _HOST_LIST_WIDTH)}{status_note}", fg=colour, bold=True))
         for line in lines:
             echo(line)
 
@@ -152,7 +161,7 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
     def show_all(entries: list[LogLine]) -> None:
         for entry in entries:
             show(entry)
-        _show_results({}, run.report, outputs=False)
+        _show_failures(run.report)  # `run` is opened below
 
     def render_one(entry: LogLine) -> None:
         render(entry, options.output, text=show, document=asdict, is_one_of_many=True)
@@ -168,7 +177,7 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
     if follow and run.report.interrupted:
         return ExitCode.OK
     if follow:
-        _show_results({}, run.report, outputs=False)
+        _show_failures(run.report)
     else:
         render(entries, options.output, text=show_all, document=partial(_log_document, service, run.report))
     return choose_exit_code(run.report)
@@ -187,7 +196,7 @@ def _log_document(service: str, report: Report, entries: list[LogLine]) -> Field
 def _format_log_line(entry: LogLine) -> str:
     """Return a log line with its local time. A line that continues the previous one is indented instead."""
     if entry.follows:
-        return f"{'':<24}{entry.text}"
+        return " " * _TIMESTAMP_WIDTH + entry.text
     moment = datetime.fromtimestamp(entry.time)
     return f"{moment:%Y-%m-%d %H:%M:%S}.{moment.microsecond // 1000:03d} {entry.text}"
 

@@ -29,26 +29,34 @@ def explain(id: str | None) -> None:
 
     For instance: mesosctl explain agent-removed
     """
-    rows = catalogue.explain(id) if id else catalogue.DECLARATIONS
-    for number, (kind, rows_of_kind) in enumerate(itertools.groupby(rows, lambda row: row.kind)):
+    declarations = catalogue.explain(id) if id else catalogue.DECLARATIONS
+    for number, (kind, declarations_of_kind) in enumerate(
+        itertools.groupby(declarations, lambda declaration: declaration.kind)
+    ):
         if number > 0:
             echo()
         echo(click.style(kind.value, bold=True))
         if id:
-            for row in rows_of_kind:
-                _print_declaration(row)
+            for declaration in declarations_of_kind:
+                _print_declaration(declaration)
         else:
-            _print_paragraph(", ".join(sorted({name for row in rows_of_kind for name in row.ids})))
+            _print_paragraph(
+                ", ".join(sorted({name for declaration in declarations_of_kind for name in declaration.ids}))
+            )
 
 
-def _print_declaration(row: Declaration) -> None:
+def _print_declaration(declaration: Declaration) -> None:
     """Print the explanation of one problem. Markdown links in it are reduced to their text."""
-    fields = {_MEANINGS.get(row.kind, "Meaning"): row.meaning, "How it works": row.method, "What to do": row.advice}
+    fields = {
+        _MEANINGS.get(declaration.kind, "Meaning"): declaration.meaning,
+        "How it works": declaration.method,
+        "What to do": declaration.advice,
+    }
     for heading, text in fields.items():
         if text:
             _print_paragraph(_LINK.sub(r"\1", f"{heading}: {text}"))
-    if row.aliases:
-        _print_paragraph(f"Ids of this problem: {', '.join((*row.ids, *row.aliases))}")
+    if declaration.aliases:
+        _print_paragraph(f"Ids of this problem: {', '.join((*declaration.ids, *declaration.aliases))}")
 
 
 def _print_paragraph(text: str) -> None:

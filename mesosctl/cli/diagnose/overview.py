@@ -59,9 +59,8 @@ def nodes(sort: str, output: str, connection: ClusterConnection) -> None:
 
 def _show_nodes(listed: Sequence[AgentOverview]) -> None:
     if listed:
-        print_table(
-            [("HOST", "STATE", "TASKS", "CPUS", "USED", "MEM", "USED", "DISK", "USED"), *map(_node_row, listed)], 3
-        )
+        heading = ("HOST", "STATE", "TASKS", "CPUS", "USED", "MEM", "USED", "DISK", "USED")
+        print_table([heading, *map(_node_row, listed)], fold=heading.index("CPUS"))
     else:
         echo("No agent is registered")
 
@@ -106,9 +105,11 @@ def _show_tasks(listing: TaskListing) -> None:
     if not listing.tasks:
         echo("No task matches" if listing.is_filtered else "There are no tasks", escape=True)
         return
-    rows = [("APP", "TASK", "HOST", "STATE", "HEALTH", "AGE", "CPUS", "MEM", "DISK"), *map(_task_row, listing.tasks)]
+
+    heading = ("APP", "TASK", "HOST", "STATE", "HEALTH", "AGE", "CPUS", "MEM", "DISK")
+    rows = [heading, *map(_task_row, listing.tasks)]
     has_disk = any(task.disk.allocated or task.disk.used for task in listing.tasks)
-    print_table([row if has_disk else row[:-1] for row in rows], 6)
+    print_table([row if has_disk else row[:-1] for row in rows], fold=heading.index("CPUS"))
 
 
 def _node_row(node: AgentOverview) -> tuple[str, ...]:
@@ -130,13 +131,13 @@ def _node_row(node: AgentOverview) -> tuple[str, ...]:
 def _task_row(task: TaskOverview) -> tuple[str, ...]:
     """Return a task's row. A task without a Marathon app shows its framework's name in parentheses instead."""
     health = "-" if task.healthy is None else "healthy" if task.healthy else "unhealthy"
-    since = format_duration(server_time.now() - task.started) if task.started else "-"
+    age = format_duration(server_time.now() - task.started) if task.started else "-"
     amounts = {name: getattr(task, name) for name in RESOURCES}
     use = (
         _format_fraction(name, amount.used, amount.allocated) if amount.allocated or amount.used else "-"
         for name, amount in amounts.items()
     )
-    return (task.app or f"({task.framework})", task.short, task.host, task.state, health, since, *use)
+    return (task.app or f"({task.framework})", task.short, task.host, task.state, health, age, *use)
 
 
 def _format_fraction(resource: str, part: float | None, whole: float) -> str:
@@ -144,10 +145,19 @@ def _format_fraction(resource: str, part: float | None, whole: float) -> str:
 
     If `part` is None, it is shown as `?`.
     """
+    # Choose the unit, with its size in megabytes (1 for CPUs) and the number of decimals to show.
     largest = max(whole, part or 0)
-    # Each unit with its size in megabytes, and the number of decimals to show.
-    units = (("T", 2**20, 1), ("G", 2**10, 1), ("M", 1, 1 if (part or 0) < 10 else 0))
-    fitting = (unit for unit in units if largest >= unit[1])
-    unit, size, digits = ("", 1, 2) if resource == "cpus" else next(fitting, units[-1])
-    first, second = (UNKNOWN if amount is None else f"{round(amount / size, digits):g}" for amount in (part, whole))
-    return f"{first}/{second}{unit}"
+    if resource == "cpus":
+        unit, size, digits = "", 1, 2
+    elif largest >= 2**20:
+        unit, size, digits = "T", 2**20, 1
+    elif largest >= 2**10:
+        unit, size, digits = "G", 2**10, 1
+    else:
+        is_small = (part or 0) < 10
+        unit, size, digits = "M", 1, (1 if is_small else 0)
+
+    def format_amount(amount: float | None) -> str:
+        return UNKNOWN if amount is None else f"{round(amount / size, digits):g}"
+
+    return f"{format_amount(part)}/{format_amount(whole)}{unit}"

@@ -40,6 +40,6 @@ def ssh(host: str, command: tuple[str, ...], inventory: Path) -> None:
 
     ansible = AnsibleInventory(cluster)
     ansible.write_known_hosts()
-    line = [*ansible.ssh_command(cluster.host(host)), *command]
+    command_line = [*ansible.ssh_command(cluster.host(host)), *command]
     sys.stdout.flush()
-    os.execvp(line[0], line)
+    os.execvp(command_line[0], command_line)
