@@ -1,7 +1,8 @@
 """Manages the Mesos master's agents: registers them, pings them, marks them unreachable and removes them.
 
-`core.Master` passes the agents' messages here. An agent's *stream* is its open connection to the master. The
-*registry* is the master's durable storage, which the next leader reads after a failover.
+`core.Master` passes the agents' messages here. An agent's *stream* is its open connection to the master, and its *pid*
+stands for its IP address and port. The *registry* is the master's durable storage, which the next leader reads after a
+failover. An *admission* is an accepted registration. A *departure* is a removal, or being marked unreachable.
 
 An agent that the master knows is in one of four collections of `State`:
 
@@ -15,8 +16,8 @@ Invariants:
 - An admission or a departure is in the registry before frameworks hear of it, so the next leader does not contradict
   this one.
 - Anything can happen during that write: the stream may break, the agent may register again, or an operator may exclude
-  it. `_arriving`, `_returning` and `_departing` track the writes under way, and `_admit` checks again what may have
-  changed.
+  it. `_streams_being_admitted`, `_agents_being_admitted` and `_departing` track the writes under way, and `_admit`
+  checks again what may have changed.
 - At most one registered agent has a given address and port.
 - An agent whose registration is refused stops all its tasks. So if the obstacle is temporary, the master only closes
   the stream, and the agent tries again.
@@ -93,7 +94,8 @@ class Agents:
             )
 
     def _give_up_recovered(self, expected: int) -> None:
-        """Mark the agents unreachable that did not come back after a failover, or stop the master if too many did not.
+        """Mark as unreachable the agents that did not come back after a failover. If they are too many, stop the
+        master.
 
         `expected` is the number of agents that this master began to wait for.
         """
@@ -144,7 +146,8 @@ class Agents:
             return
         previous = self.find_known(agent_id)
         if previous and message.order < previous.order:
-            # This message is out of date: the agent has registered again since it was sent.
+            # `order` increases with each registration of an agent. This message is out of date: the agent has
+            # registered again since it was sent.
             self._state.emit(CloseAgent(stream))
             return
 
@@ -156,8 +159,8 @@ class Agents:
         self._arriving.add(stream)
         self._returning.add(agent.id)
 
-        # A drained host may return as a new agent, which inherits the restrictions of the old one in these callbacks.
-        # They run before the admission is written, so a failover in between cannot leave the new agent open to tasks.
+        # A drained host may return as a new agent. These callbacks give the new agent the old one's deactivation. They
+        # run before the admission is written, so a failover in between cannot leave the new agent open to tasks.
         if not agent_id:
             for prepare in self._state.arriving:
                 prepare(agent)
@@ -245,12 +248,13 @@ class Agents:
             ),
         )
         if existing is not None:
-            # The last change of its reservations may have been lost with the previous stream.
+            # The last change of the agent's reservations may have been lost with the previous stream, so send them
+            # again.
             self._state.send_to_agent(agent, agent_protocol.Checkpoint(agent.checkpointed))
         if agent.reregistered:
             self._send_agent_news(agent)
 
-        # Its tasks are counted before the allocator gets the agent, or their resources would be offered again.
+        # Count the agent's tasks before the allocator gets the agent, or their resources would be offered again.
         self._reconciler.reconcile(agent, message, was_unreachable=was_unreachable)
         self._state.allocator.add_agent(agent.id, agent.info, agent.total, dict(agent.used))
         self._state.allocator.withhold(agent.id, message.withheld)
@@ -277,7 +281,9 @@ class Agents:
             self._give_up_on_agent(predecessor)
 
     def _is_unwanted(self, agent: RegisteredAgent) -> bool:
-        """Check whether an operator or a timeout excluded the agent while the registry was written."""
+        """Return whether the agent has been marked gone, is departing, or is on a machine that is down for
+        maintenance.
+        """
         return agent.id in self._state.gone or agent.id in self._departing or agent.machine in self._state.down
 
     def find_known(self, agent_id: str) -> RegisteredAgent | None:
@@ -310,8 +316,8 @@ class Agents:
         self.hosts.on_heard(agent)
         if withheld != self._state.allocator.withheld(agent.id):
             self._state.allocator.withhold(agent.id, withheld)
-            # Rescind the offers even if resources have become available again, because a disk or a port is never
-            # offered by itself.
+            # Rescind the offers even if the change only makes resources available again. A disk or a port is never
+            # offered by itself, so it must be combined with the resources that are on offer now.
             self._rescind_offers(agent)
             self._offers.allocate_soon(agent.id)
 
@@ -426,9 +432,7 @@ class Agents:
         agent.ping = self._state.clock.after(self._state.options.agent_ping_timeout, lambda: self._ping(agent))
 
     def _on_host_lost(self, agent: RegisteredAgent) -> None:
-        """Queue an agent to be marked unreachable before its usual timeout, because `HostWatch` found its host
-        silent.
-        """
+        """Queue an agent to be marked unreachable early, because `HostWatch` has found its host silent."""
         if agent.id in self._state.recovered:
             self._removals.acquire(partial(self._give_up_on_agent, agent))
         else:
@@ -436,14 +440,15 @@ class Agents:
             self._removals.acquire(partial(self._mark_unreachable_if_silent, agent))
 
     def _update_stored_record(self, agent: RegisteredAgent) -> None:
-        """Update the record of a registered agent, unless that would overwrite a newer one."""
+        """Store the record of a registered agent again, unless its admission or departure is being written.
+
+        This write would otherwise overwrite the result of that one.
+        """
         if agent.id not in self._departing and agent.id not in self._returning:
             self._records.store(agent, None, lambda: None)
 
     def _mark_unreachable_if_silent(self, agent: RegisteredAgent) -> None:
-        """Mark an agent unreachable once the rate limit on removals allows it, unless it has answered in the
-        meantime.
-        """
+        """Mark an agent unreachable, unless it has answered while its removal waited for the rate limit."""
         is_registered = self._state.agents.get(agent.id) is agent and agent.id not in self._departing
         has_missed_pings = agent.missed_pings >= self._state.options.max_agent_ping_timeouts
         if is_registered and (has_missed_pings or self.hosts.is_lost(agent)):
@@ -471,7 +476,10 @@ class Agents:
     # Removal.
 
     def _begin_departure(self, agent: RegisteredAgent, write: Callable[[Done], object], finish: Done) -> None:
-        """Disconnect an agent, let `write` make its departure durable, then call `finish`."""
+        """Disconnect an agent, let `write` make its departure durable, then call `finish`.
+
+        `write` gets a callback, which it must call once the departure is stored.
+        """
         if agent.id in self._departing:
             return
 

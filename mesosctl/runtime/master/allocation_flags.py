@@ -52,6 +52,7 @@ def parse_weights(text: str | None) -> dict[str, float]:
             raise ValueError(f"Invalid weight: '{pair}'. --weights should be of the form 'role=weight,role=weight'")
         _check_role(role)
         by_role[role] = float(number)
+        # Written with `not`, so that NaN is refused too.
         if not by_role[role] > 0:
             raise ValueError(f"Invalid weight '{number}' for role '{role}'. Weights must be positive")
     return by_role

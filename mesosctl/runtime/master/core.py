@@ -77,7 +77,8 @@ class Master:
         self.draining.recover()
         self._agents.recover()
         self.state.allocator.recover(len(self.state.recovered), self.state.quotas.values(), self.state.weights)
-        self.state.registrar.recover({})  # frees its memory
+        # Everything has been read, so replace the registrar's copy of the registry by an empty one, to free its memory.
+        self.state.registrar.recover({})
 
     def start(self) -> None:
         """Start to make offers, and to wait for the agents in the registry."""
@@ -121,7 +122,7 @@ class Master:
         return framework.info if framework else None
 
     def on_scheduler_aborted(self, framework: Framework) -> None:
-        """Make no more offers to a framework until it subscribes again."""
+        """Handle a scheduler that has aborted its libmesos driver: it gets no offers until it subscribes again."""
         self._frameworks.abort(framework)
 
     def on_scheduler_disconnected(self, stream: str) -> None:

@@ -46,7 +46,8 @@ GONE = RecordKind("gone", Gone)
 class Draining:
     """Keeps the restrictions of agents and enforces them.
 
-    The methods for operator calls only check the call. They return a `RegistryChange`, which the caller commits.
+    The methods for operator calls only check the call. They return a `RegistryChange`, which the caller commits: its
+    records are written (a value of None deletes a record), and then its function is called.
     """
 
     def __init__(self, state: State, offers: Offers, agents: Agents) -> None:
@@ -58,6 +59,7 @@ class Draining:
         """Agents that have finished draining, while that fact is being written to the registry."""
         self._predecessors: dict[str, list[str]] = {}
         """For each agent that is being admitted, the ids of the agents whose restriction it has inherited."""
+        # `Agents` calls the first when a new agent gets its id, and the second when any agent has been admitted.
         state.arriving.append(self._inherit_restriction)
         state.admitted.append(self._apply_restriction)
 
@@ -202,7 +204,7 @@ class Draining:
 
         Stop offering the agent and, if it is draining, kill its tasks.
         """
-        # The agent is admitted and has its own copy of the restriction, so those of its predecessors can be deleted.
+        # If the agent has inherited a restriction, it now has its own copy. Its predecessors' records can be deleted.
         for predecessor in self._predecessors.pop(agent.id, ()):
             self._restrictions.pop(predecessor, None)
             self._state.registrar.put(RESTRICTIONS, predecessor, None)

@@ -1,8 +1,9 @@
 """Builds the HTTP routes that the Mesos master serves to operators: JSON views, the operator API and the web UI.
 
 The routes for schedulers and agents are in `server.py`. A *view* is a function that turns the master's state into the
-JSON of a read-only endpoint such as `/state`. These older endpoints answer every HTTP method as they answer GET. A
-`Permit` says what the requesting user may see.
+JSON of a read-only endpoint such as `/state`. These endpoints predate the operator API, and answer every HTTP method as
+they answer GET. A `Permit` says what the requesting user may see. `Later` stands for a long list whose items are built
+only while the response is being encoded, so that other work can run in between.
 """
 
 from __future__ import annotations
@@ -79,6 +80,7 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
         metrics=metrics,
         subscribers=subscribers,
         log_level=LogLevel(state.clock),
+        # The second function returns the permission that is needed to read a path.
         files=Files(lambda: log_files, lambda path: ("access_mesos_logs", None)),
     )
 

@@ -53,8 +53,7 @@ class Frameworks:
         self._tasks = tasks
 
     def subscribe(self, stream: str, call: Call.Subscribe, pid: str | None = None) -> None:
-        """Subscribe a scheduler on `stream`, either for a new framework or in place of a framework's previous
-        scheduler.
+        """Subscribe a scheduler on `stream`, for a new framework or in place of a framework's previous scheduler.
 
         If the call is invalid or not allowed, the scheduler gets an ERROR event and its stream is closed. `pid` is the
         scheduler's address if it uses the old libmesos driver instead of HTTP.
@@ -89,7 +88,7 @@ class Frameworks:
         self._withdraw_offers(framework)
 
     def on_disconnected(self, stream: str) -> None:
-        """Stop the offers to a framework whose stream broke, and remove it unless it is back within its failover
+        """Stop the offers to a framework whose stream broke. Remove it unless it returns within its failover
         timeout.
         """
         framework = next(
@@ -110,9 +109,7 @@ class Frameworks:
         framework.failover = self._state.clock.after(framework.info.failover_timeout, lambda: self.remove(framework))
 
     def remove(self, framework: Framework) -> None:
-        """Remove a framework for good: kill its tasks, disconnect its scheduler, and add it to the completed
-        frameworks.
-        """
+        """Remove a framework for good: kill its tasks, disconnect its scheduler, and list it as completed."""
         log.info("Removing framework %s (%s) with %d tasks", framework.id, framework.info.name, len(framework.tasks))
         self._withdraw_offers(framework)
         for agent in self._state.agents.values():
@@ -200,8 +197,8 @@ class Frameworks:
         self._offers.allocate_soon()
 
     def _subscribe_new(self, stream: str, call: Call.Subscribe, pid: str | None) -> None:
-        """Add a framework that this master does not know, with a new id if it has none, and confirm its
-        subscription.
+        """Add a framework that this master does not know, and confirm its subscription. It gets an id if it has
+        none.
         """
         info = call.framework_info
         if info.id is None or not info.id.value:
@@ -257,7 +254,9 @@ class Frameworks:
         return f"Not authorized to use roles '{{ {', '.join(sorted(roles))} }}'"
 
     def _find_constraints_problem(self, call: Call.Subscribe | Call.UpdateFramework) -> str | None:
-        """Return an error message if the call's offer constraints are invalid or for a foreign role, or else None."""
+        """Return why the call's offer constraints are invalid, or None. They may name only the framework's own
+        roles.
+        """
         constraints_by_role = call.offer_constraints.role_constraints if call.offer_constraints else {}
         for role in constraints_by_role:
             if role not in get_framework_roles(call.framework_info):
@@ -275,9 +274,7 @@ class Frameworks:
     def _apply_update(
         self, framework: Framework, info: FrameworkInfo, call: Call.Subscribe | Call.UpdateFramework
     ) -> None:
-        """Store a framework's new info, suppressed roles and offer constraints, and tell the allocator and its
-        agents.
-        """
+        """Store a framework's new info, suppressed roles and offer constraints. Tell the allocator and the agents."""
         framework.info = info
         framework.suppressed = set(call.suppressed_roles)
         framework.offer_constraints = call.offer_constraints or OfferConstraints()

@@ -16,7 +16,10 @@ from mesosctl.runtime.master.actions import HostAnswer
 from mesosctl.runtime.master.host_watch import ROUND_SECONDS
 
 PROBE_SECONDS = 0.9 * ROUND_SECONDS
-"""The timeout for connecting. It is long enough for the kernel to repeat its SYN, which it does after a second."""
+"""The timeout for connecting, which must end before the next round of probes.
+
+It is long enough for the kernel to repeat its SYN, which it does after a second.
+"""
 _NO_HOST = frozenset({errno.EHOSTUNREACH, errno.EHOSTDOWN, errno.ENETUNREACH, errno.ETIMEDOUT})
 """The connection errors which mean that the host did not answer."""
 _TCP_INFO = struct.Struct("=3xB20xI")
@@ -42,10 +45,10 @@ async def probe_host(ip: str, port: int, stream: asyncio.BaseTransport | None) -
 def _is_acknowledged(stream: asyncio.BaseTransport | None) -> bool:
     """Check whether the peer's kernel has acknowledged all that was written to `stream`, which includes a recent ping.
 
-    Linux does not count bytes that have not left this host as unacknowledged. Such bytes wait either because this
-    host's firewall drops them, or because a busy agent's receive buffer is full. The length of the send queue
-    (SIOCOUTQ) cannot tell these cases apart. But in both the kernel sends TCP probes, and only the host of a busy agent
-    answers them. So unanswered TCP probes count as a missing acknowledgement too.
+    Linux counts only bytes that were sent as unacknowledged. Bytes can also be waiting on this host, either because its
+    firewall drops them, or because a busy agent's receive buffer is full. The length of the send queue (SIOCOUTQ)
+    cannot tell these cases apart. But in both cases the kernel sends TCP window probes, and only the host of a busy
+    agent answers them. So unanswered window probes count as a missing acknowledgement too.
     """
     connection = stream.get_extra_info("socket") if stream and not stream.is_closing() else None
     if connection is None or not hasattr(socket, "TCP_INFO"):
