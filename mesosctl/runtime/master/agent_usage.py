@@ -38,12 +38,16 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
     async def fetch_usage(request: web.Request, agent: RegisteredAgent) -> object:
         """Return an agent's usage as raw JSON, or None if it gives no valid answer in time."""
         headers: dict[str, str] = {}
-        login, key = login_of(request), server.delegation_keys.get(agent.stream or "")
+        # `login` is the authenticated caller, and `key` signs the tokens for this agent.
+        login = login_of(request)
+        key = server.delegation_keys.get(agent.stream or "")
         if login and key:
             reader = msgspec.structs.replace(login, kind="read", groups=())
             headers[hdrs.AUTHORIZATION] = delegation_header(key, reader, request.remote)
 
-        url = URL(f"http://{agent.pid.partition('@')[2]}/monitor/usage")
+        # An agent's libprocess pid has the form `name@ip:port`.
+        _, _, address = agent.pid.partition("@")
+        url = URL(f"http://{address}/monitor/usage")
         url = url.with_query(containers=request.query.get("containers", "true"))
         with suppress(aiohttp.ClientError, OSError, msgspec.DecodeError):
             async with (
@@ -63,9 +67,10 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
         agents = [agent for agent in server.master.state.agents.values() if not selected or agent.id in selected]
         connected = [agent for agent in agents if agent.connected]
         answers = await asyncio.gather(*(fetch_usage(request, agent) for agent in connected))
-        by_id = dict.fromkeys(agent.id for agent in agents) | {
-            agent.id: answer for agent, answer in zip(connected, answers, strict=True)
-        }
+
+        by_id: dict[str, object] = dict.fromkeys(agent.id for agent in agents)
+        for agent, answer in zip(connected, answers, strict=True):
+            by_id[agent.id] = answer
         return web.Response(body=msgspec.json.encode(by_id), content_type="application/json")
 
     return web.get("/page/agents/usage", handle_request)

@@ -73,13 +73,15 @@ class Agents:
 
     def recover(self) -> None:
         """Read the agents from the registry: those to wait for, and unreachable ones."""
-        for agent, unreachable in self._records.recover():
+        for agent, unreachable_since in self._records.recover():
             if agent.id in self._state.gone:
                 continue
-            if unreachable is None:
+            if unreachable_since is None:
                 self._state.recovered[agent.id] = agent
             else:
-                self._state.unreachable[agent.id] = Unreachable(agent, TimeInfo(nanoseconds=int(unreachable * 1e9)))
+                self._state.unreachable[agent.id] = Unreachable(
+                    agent, TimeInfo(nanoseconds=int(unreachable_since * 1e9))
+                )
 
     def start(self) -> None:
         """Start waiting for the recovered agents, now that this master leads.
@@ -164,7 +166,7 @@ class Agents:
         if not agent_id:
             for prepare in self._state.arriving:
                 prepare(agent)
-        self._records.store(agent, None, partial(self._admit, stream, agent, message))
+        self._records.store(agent, unreachable=None, done=partial(self._admit, stream, agent, message))
 
     def _build_record(
         self,
@@ -208,8 +210,8 @@ class Agents:
         self._arriving.discard(stream)
 
         previous = self.find_known(agent.id)
-        is_late = previous is not None and agent.order < previous.order
-        if is_late or self._is_unwanted(agent):
+        is_superseded = previous is not None and agent.order < previous.order
+        if is_superseded or self._is_unwanted(agent):
             if is_stream_open:
                 self._state.emit(CloseAgent(stream))
             return
@@ -349,9 +351,9 @@ class Agents:
         cause = "Agent has been marked gone"
         if agent := self._state.agents.get(agent_id):
             self._state.send_to_agent(agent, agent_protocol.Refused(cause))
-            self._begin_departure(
-                agent, lambda done: done(), partial(self._finish_removal, agent, cause, TaskState.TASK_GONE_BY_OPERATOR)
-            )
+            # The caller has already stored that the agent is gone, so there is no write to wait for.
+            finish = partial(self._finish_removal, agent, cause, TaskState.TASK_GONE_BY_OPERATOR)
+            self._begin_departure(agent, write=lambda done: done(), finish=finish)
 
         self._records.drop(agent_id)
         self._state.recovered.pop(agent_id, None)
@@ -375,7 +377,9 @@ class Agents:
         """Mark an agent that does not answer as unreachable. It may still come back with its tasks."""
         since = self._state.clock.now()
         self._begin_departure(
-            agent, partial(self._records.store, agent, since), partial(self._finish_marking_unreachable, agent, since)
+            agent,
+            write=partial(self._records.store, agent, since),
+            finish=partial(self._finish_marking_unreachable, agent, since),
         )
 
     def _finish_marking_unreachable(self, agent: RegisteredAgent, since: float) -> None:
@@ -445,7 +449,7 @@ class Agents:
         This write would otherwise overwrite the result of that one.
         """
         if agent.id not in self._departing and agent.id not in self._returning:
-            self._records.store(agent, None, lambda: None)
+            self._records.store(agent, unreachable=None, done=lambda: None)
 
     def _mark_unreachable_if_silent(self, agent: RegisteredAgent) -> None:
         """Mark an agent unreachable, unless it has answered while its removal waited for the rate limit."""
@@ -552,9 +556,11 @@ def _with_reservations(message: agent_protocol.Register, known: RegisteredAgent)
     resources to hold them, its resources are enlarged, because a refusal would stop all its tasks. Raises
     ResourcesError if the resources are invalid.
     """
-    info, resources = message.agent, Resources.from_messages(message.agent.resources)
-    if (claimed := enlarge_to_cover(resources, Resources.from_messages(known.checkpointed))) != resources:
-        info = msgspec.structs.replace(info, resources=claimed.to_messages())
+    info = message.agent
+    declared = Resources.from_messages(info.resources)
+    enlarged = enlarge_to_cover(declared, Resources.from_messages(known.checkpointed))
+    if enlarged != declared:
+        info = msgspec.structs.replace(info, resources=enlarged.to_messages())
     return msgspec.structs.replace(message, agent=info, checkpointed=known.checkpointed)
 
 

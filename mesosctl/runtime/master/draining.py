@@ -66,7 +66,9 @@ class Draining:
     def recover(self) -> None:
         """Read the restrictions and the gone agents from the registry."""
         self._restrictions = self._state.registrar.read_recovered(RESTRICTIONS)
-        self._state.gone |= {name: gone.since for name, gone in self._state.registrar.read_recovered(GONE).items()}
+        self._state.gone |= {
+            agent_id: gone.since for agent_id, gone in self._state.registrar.read_recovered(GONE).items()
+        }
 
     def drain(self, agent_id: str, max_grace_period: DurationInfo | None, *, mark_gone: bool) -> RegistryChange:
         """Return the change for DRAIN_AGENT. Raises Refusal (400) if the agent is unknown."""
@@ -95,9 +97,9 @@ class Draining:
             raise Refusal(400, "Agent is still in the DRAINING state")
 
         known_agent = self._agents.find_known(agent_id)
-        lifted_ids = dict.fromkeys(
-            [*(self._find_restricted_at_same_address(known_agent) if known_agent else ()), agent_id]
-        )
+        same_address_ids = self._find_restricted_at_same_address(known_agent) if known_agent else []
+        # The dict serves as an ordered set.
+        lifted_ids = dict.fromkeys([*same_address_ids, agent_id])
 
         def take_effect() -> None:
             for lifted_id in lifted_ids:
@@ -209,7 +211,8 @@ class Draining:
             self._restrictions.pop(predecessor, None)
             self._state.registrar.put(RESTRICTIONS, predecessor, None)
 
-        restriction = agent.restriction = self._restrictions.get(agent.id)
+        restriction = self._restrictions.get(agent.id)
+        agent.restriction = restriction
         if restriction is None:
             return
         self._state.allocator.deactivate_agent(agent.id)

@@ -96,16 +96,14 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
     }
 
     shared = SharedResponses()
+    view_routes = (view_route(path, partial(_answer_with_view, state, shared, view)) for path, view in views.items())
     return [
-        *with_older_names(
-            (view_route(path, partial(_answer_with_view, state, shared, view)) for path, view in views.items()),
-            "/state",
-            "/tasks",
-            "/roles",
-        ),
+        # These three views are also served under their deprecated names, such as `/state.json`.
+        *with_older_names(view_routes, "/state", "/tasks", "/roles"),
         web.route(hdrs.METH_ANY, "/redirect", partial(_redirect_to_this_master, state)),
         *common_routes(context),
         *MasterOperatorApi(context).routes(),
+        # The operator endpoints that predate `/api/v1`.
         *older.build_routes(context),
         *page_routes("master"),
         agent_usage_route(server, tls),
@@ -120,9 +118,12 @@ def _answer_with_view(state: State, shared: SharedResponses, view: View, request
     """
     permit = permit_of(request)
     key = view, permit.viewer, tuple(sorted(request.query.items()))
-    return shared.answer(
-        key, lambda: redact_for_caller(permit, view(filter_state(state, permit), request.query, permit))
-    )
+
+    def build_content() -> object:
+        visible_state = filter_state(state, permit)
+        return redact_for_caller(permit, view(visible_state, request.query, permit))
+
+    return shared.answer(key, build_content)
 
 
 async def _redirect_to_this_master(state: State, request: web.Request) -> web.StreamResponse:

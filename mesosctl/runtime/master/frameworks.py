@@ -123,7 +123,9 @@ class Frameworks:
 
         for task in [*framework.unreachable.values()]:
             status = self._make_killed_status(framework, task)
-            task.state, task.told = status.state, status
+            task.state = status.state
+            # `told` is the last status that counts as sent to the framework.
+            task.told = status
             task.statuses += (status,)
             framework.complete(task)
         framework.unreachable.clear()
@@ -241,7 +243,8 @@ class Frameworks:
 
     def _find_limit_problem(self) -> str | None:
         """Return an error message if one more framework would exceed the master's limit, or else None."""
-        limits, count = self._state.options.limits, len(self._state.frameworks) + 1
+        limits = self._state.options.limits
+        count = len(self._state.frameworks) + 1
         if count <= limits.get_value(FRAMEWORKS):
             return None
         return f"With this framework the master {limits.describe_excess(FRAMEWORKS, count)}"
@@ -290,7 +293,9 @@ class Frameworks:
         if framework.failover:
             framework.failover.cancel()
             framework.failover = None
-        framework.stream, framework.pid, framework.aborted = stream, pid, False
+        framework.stream = stream
+        framework.pid = pid
+        framework.aborted = False
         log.info("Framework %s (%s) is subscribed", framework.id, framework.info.name)
         framework.counters["calls", Call.Type.SUBSCRIBE] += 1
 
@@ -369,11 +374,15 @@ class Frameworks:
         # Keep only the latest test framework of `mesosctl doctor` and `verify`. They may run every few minutes, and
         # would push the users' frameworks out of the history.
         if framework.info.name == probe_names.FRAMEWORK:
-            for earlier in [
-                completed for completed in self._state.completed.values() if completed.info.name == framework.info.name
-            ]:
-                del self._state.completed[earlier.id]
+            earlier_ids = [
+                completed.id
+                for completed in self._state.completed.values()
+                if completed.info.name == framework.info.name
+            ]
+            for earlier_id in earlier_ids:
+                del self._state.completed[earlier_id]
 
         self._state.completed[framework.id] = framework
         while len(self._state.completed) > self._state.options.max_completed_frameworks:
-            del self._state.completed[next(iter(self._state.completed))]
+            oldest_id = next(iter(self._state.completed))
+            del self._state.completed[oldest_id]
