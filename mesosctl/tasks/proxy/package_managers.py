@@ -41,17 +41,25 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
+    """Return our file for apt, or its removal.
+
+    Notifying `apt-lists` makes the next installation run `apt-get update`.
+    """
     content = apt_conf(cluster, facts.proxy_files.apt_hosts)
     if not content:
         return FileReverted(path=APT_CONF, notify=("apt-lists",))
 
+    # The URLs in the file contain the proxy's credentials, if it needs any.
     mode = "0600" if cluster.proxy.username else "0644"  # the URLs contain the login
     return File(path=APT_CONF, content=content, mode=mode, notify=("apt-lists",))
 
 
 @once_per_cluster
 def apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
-    """Return our file for apt, or "" if it gets no proxy. `source_hosts` are the servers of the package sources."""
+    """Return the text of our file for apt, or "" if apt gets no proxy.
+
+    `source_hosts` are the servers of the host's package sources. Those that `no_proxy` covers are listed as exceptions.
+    """
     proxy = cluster.proxy
     if not proxy.configured or not proxy.tools.packages:
         return ""
@@ -60,7 +68,7 @@ def apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
 
 @once_per_cluster
 def dnf_conf(cluster: Cluster) -> str:
-    """Return our lines in dnf.conf or yum.conf, or "" if they get no proxy."""
+    """Return our lines in dnf.conf or yum.conf, or "" if the package manager gets no proxy."""
     proxy = cluster.proxy
     url = proxy.https or proxy.http
     if not url or not proxy.tools.packages:
@@ -83,7 +91,8 @@ def _list_declared_for_dnf(cluster: Cluster, files: ProxyFiles) -> dict[str, str
 def _find_excuse_for_apt(cluster: Cluster, target: str) -> str:
     """Return why apt cannot be told to reach `target` directly, or "" if it can.
 
-    apt's exceptions can only be single names and addresses, not domains or networks.
+    `proxy test` then accepts that apt uses the proxy. apt's exceptions can only be single names and addresses, not
+    domains or networks.
     """
     if is_address(target):
         return excuse_networks(cluster, target)
@@ -115,7 +124,10 @@ else
 	done
 fi
 """  # noqa: E501
-"""The part of `proxy show` that reads the settings of apt, or else those of dnf."""
+"""The part of `proxy show` that reads the settings of apt, or else those of dnf.
+
+`tell` and `setting`, which the surrounding script defines, report a value to mesosctl.
+"""
 
 _TRY_APT = r"""
 try_apt() {
@@ -123,7 +135,10 @@ try_apt() {
 		download-file "$1" "$_folder/apt.$2" | saw apt "$1"
 }
 """
-"""The part of `proxy test` that runs apt's downloader."""
+"""The part of `proxy test` that runs apt's downloader.
+
+`run` runs a command without a network, and `saw` reports its output, which shows the server that it tried to reach.
+"""
 
 _TRY_DNF = r"""
 try_dnf() {
@@ -135,6 +150,8 @@ try_dnf() {
 """The part of `proxy test` that runs dnf."""
 
 
+# `position` orders the tools in the output of `proxy show` and `proxy test`. `beside` runs a function in the
+# background.
 TOOL = ProxyTool(
     switch="packages",
     resources=resources,

@@ -2,8 +2,8 @@
 
 This is for `mesosctl proxy set` and `proxy unset`, which must change nothing else. `bootstrap` does not need it,
 because it configures these services in full. Each function returns the resources (desired states of a host) that hold a
-service's proxy settings, and the service itself if it has to restart for them. None of them installs or starts a
-service.
+service's proxy settings, and the service itself if it has to restart for them. None of the functions installs or starts
+a service. `facts.enabled` lists the services that mesosctl has already enabled on the host.
 """
 
 from __future__ import annotations
@@ -34,6 +34,7 @@ def ingress_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
     if not (host.has(Role.INGRESS) and cluster.settings(Ingress).acme and ingress_service.SERVICE in facts.enabled):
         return []
 
+    # `ownership.paths` are the files that mesosctl has already written on the host.
     missing = ingress_service.build_certificate_files(cluster, host).keys() - facts.ownership.paths
     paths = {*missing, ingress_service.SETTINGS_FILE}
     declared = ingress_service.resources(cluster, host, facts)

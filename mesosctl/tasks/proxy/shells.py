@@ -53,12 +53,19 @@ for _key in http_proxy https_proxy ftp_proxy no_proxy; do
 	as_login sh -c 'eval "echo \"\${$0-}\""' $_key | setting profile $_key
 done
 """
-"""The part of `proxy show` that reads the variables."""
+"""The part of `proxy show` that reads the variables.
+
+The surrounding script defines the functions. `as_login` runs a command with the variables of root's login shell, and
+`setting` reports a value to mesosctl.
+"""
 
 _TRY_CURL = r"""
 try_curl() { run curl -sv -o /dev/null --max-time 5 "$1" | saw curl "$1"; }
 """
-"""The part of `proxy test` that runs curl."""
+"""The part of `proxy test` that runs curl.
+
+`run` runs a command without a network, and `saw` reports its output, which shows the server that it tried to reach.
+"""
 
 _TRY_PYTHON = r"""
 # Python's urllib tells its route without a request.
@@ -80,6 +87,8 @@ for address in sys.argv[2:]:
 """The part of `proxy test` that runs Python."""
 
 
+# `position` orders the tools in the output of `proxy show` and `proxy test`. `excuse_networks` accepts that Python
+# cannot bypass the proxy for a whole network.
 TOOL = ProxyTool(
     switch="profile",
     resources=resources,

@@ -30,7 +30,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def may_be_old(facts: Facts) -> bool:
-    """Whether the host's system may come with a socat before 1.7.4, which cannot read a proxy's login from a file."""
+    """Whether the host's OS may have a socat before 1.7.4, which cannot read a proxy's credentials from a file."""
     release = facts.os_version.partition(".")[0]
     since = READS_LOGIN_FILE_SINCE_RHEL if facts.family == "redhat" else READS_LOGIN_FILE_SINCE.get(facts.os_id)
     return since is None or not release.isdigit() or int(release) < since

@@ -38,11 +38,15 @@ if has sudo && _kept=$(env $(printf '%s=kept.invalid ' $_names) sudo -n -u root 
 	printf '%s\n' "$_kept" | sed -n 's/=kept\.invalid$//p' | tr '\n' ' ' | setting sudo env_keep
 fi
 """
-"""The part of `proxy show` that reads which variables sudo keeps."""
+"""The part of `proxy show` that finds out which variables sudo keeps.
+
+It sets each variable to a dummy value, and runs `sudo env`. If sudo refuses root, nothing is reported. `tell` and
+`setting`, which the surrounding script defines, report a value to mesosctl.
+"""
 
 
-# There is no `Takeover` for `init --from`, because sudo's files contain no proxy URL. `takeover/proxy.py` sets this
-# switch by itself.
+# Unlike other tools, this one does not tell `init --from` where to look for a proxy, because sudo's files contain no
+# proxy URL. `takeover/proxy.py` decides by itself whether to turn `proxy.tools.sudo` on.
 TOOL = ProxyTool(
     switch="sudo",
     resources=resources,

@@ -33,7 +33,7 @@ from mesosctl.support.addresses import is_address
 from mesosctl.tasks.common import no_proxy
 
 HIDDEN = "***"
-"""What `proxy show` prints in place of a login."""
+"""What `proxy show` prints in place of the proxy's user name and password."""
 LAST = 1000
 """The default `position`, which puts a tool last in `proxy show` and `proxy test`. Ties keep the order of `TOOLS`."""
 
@@ -43,7 +43,7 @@ _ASSIGNMENT = re.compile(
 
 
 def list_shown_urls(cluster: Cluster) -> dict[str, str]:
-    """Return the proxy's URLs as `proxy show` prints them, by scheme: with the login hidden, and "" if unset."""
+    """Return the proxy's URLs as `proxy show` prints them, by scheme: with credentials hidden, and "" if unset."""
     proxy = cluster.proxy
     urls = {}
     for scheme, url in (("http", proxy.http), ("https", proxy.https), ("ftp", proxy.ftp)):
@@ -53,9 +53,10 @@ def list_shown_urls(cluster: Cluster) -> dict[str, str]:
 
 
 def excuse_networks(cluster: Cluster, target: str) -> str:
-    """Return why a tool cannot reach `target` directly, for tools whose exceptions cannot be networks.
+    """Return why a tool cannot reach `target` directly, or "" if it can.
 
-    The reason applies to an IP address that `no_proxy` covers only with a network. For any other target, return "".
+    This is a `RouteProbe.find_excuse` for tools whose list of exceptions cannot hold networks such as 10.0.0.0/8. Such
+    a tool still uses the proxy for an IP address that `no_proxy` covers only with a network.
     """
     if is_address(target) and target not in no_proxy.list_exact_hosts(cluster):
         return "this tool supports only addresses, not networks"
@@ -63,7 +64,10 @@ def excuse_networks(cluster: Cluster, target: str) -> str:
 
 
 def find_assignments(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield the kind and the value of each setting like `https_proxy=URL` or `"noProxy": "NAMES"` in a file."""
+    """Yield the kind and the value of each setting like `https_proxy=URL` or `"noProxy": "NAMES"` in a file.
+
+    The kind is `http`, `https`, `ftp` or `no`. `path` is unused, and only there for `Takeover.find_settings`.
+    """
     for match in _ASSIGNMENT.finditer(text):
         kind, value = match[1].lower(), match[2]
         refers_to_variable = "$" in value
@@ -104,7 +108,7 @@ class ProbePhase(Enum):
     ONCE = auto()
     """Runs once, for a probe that tries all addresses itself."""
     ASK_SERVICE = auto()
-    """Runs even where programs cannot be cut off from the network, so it must only ask a service for its settings."""
+    """For a probe that only asks a service for its settings. It also runs on hosts where `run` cannot work."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -131,13 +135,17 @@ class RouteProbe:
     is_reported_if_missing: bool = False
     """Whether `proxy test` says that the program is not installed."""
     reads_variables: bool = True
-    """Whether the program uses the proxy of login shells when its own tool is switched off."""
+    """Whether the program falls back to variables such as `http_proxy` when its own key in `proxy.tools` is off."""
     obeys_built_in_exceptions: bool = False
-    """Whether the program must reach the targets of `no_proxy.is_built_in` directly. If not, either route is
-    accepted.
+    """Whether the program must bypass the proxy for the built-in exceptions, such as the cloud's metadata address.
+
+    If false, either route is accepted for them.
     """
     find_excuse: Callable[[Cluster, str], str] = lambda cluster, target: ""
-    """Returns why the program cannot be told to reach a name or an address directly, or "" if it can."""
+    """Returns why the program cannot be told to reach a name or an address directly, or "" if it can.
+
+    With such a reason, `proxy test` accepts that the program uses the proxy.
+    """
     find_proxy: Callable[[PrintedValues, str], str | None] | None = None
     """For a program that is not run: returns its proxy for a URL as HOST:PORT, "" for none, or None if unknown."""
 
@@ -172,7 +180,7 @@ class ProxyTool:
     an empty `Block` for each file, which restores what the host had before.
     """
     exposes_login_in: str = ""
-    """The names of its files that hold the proxy's login and that every user can read."""
+    """The names of its files that hold the proxy's credentials and that every user can read."""
     find_warnings: Callable[[Cluster], list[str]] = lambda cluster: []
     """Returns a sentence for each setting that the tool cannot work with. It is called only if the tool is on."""
     readers: tuple[SettingsReader, ...] = ()

@@ -1,5 +1,6 @@
-"""Finds the Unix users of the inventory's `proxy.users` on a host. They get the proxy in their own wget and Maven
-files.
+"""Finds the Unix users of the inventory's `proxy.users` on a host.
+
+These users get the proxy in their own files for wget and Maven.
 """
 
 from __future__ import annotations

@@ -53,8 +53,9 @@ def _render_wget2rc(cluster: Cluster) -> str:
     proxy = cluster.proxy
     username, password = proxy.username or "", proxy_url.password(proxy)
 
-    # wget2 takes the addresses from the variables of login shells, but not the login. It warns about a list of
-    # exceptions in its file, so the file has the addresses only if those variables are switched off.
+    # wget2 takes the proxy's URLs from the variables of login shells (`tools.profile`), but not the credentials. It
+    # prints a warning if its file has a list of exceptions. So the file gets the URLs and exceptions only if those
+    # variables are switched off.
     if proxy.tools.profile:
         return render(WGET2RC, http="", https="", no_proxy="", username=username, password=password)
 
@@ -92,7 +93,7 @@ wget_settings() {
 }
 
 """  # noqa: E501
-"""The shell function that `_SHOW` calls."""
+"""The shell function that `_SHOW_SCRIPT` calls. It prints the settings of wget or wget2 in the syntax of a wgetrc."""
 
 _SHOW = r"""
 if has wget; then
@@ -102,7 +103,7 @@ if has wget; then
 	done
 fi
 """
-"""The part of `proxy show` that reads wget's settings."""
+"""The part of `proxy show` that reads wget's settings. `tell` and `setting` report a value to mesosctl."""
 
 _TRY_WGET = r"""
 # wget2 tells only in its debug output, which has all settings, passwords too, in lines with `name=`.
@@ -112,9 +113,14 @@ try_wget() {
 	run env XDG_DATA_HOME="$_folder" wget $_debug -O /dev/null --tries=1 --timeout=5 --no-hsts "$1" | grep -a -v ' name=' | saw wget "$1"
 }
 """  # noqa: E501
-"""The part of `proxy test` that runs wget."""
+"""The part of `proxy test` that runs wget.
+
+`run` runs a command without a network, and `saw` reports its output, which shows the server that it tried to reach.
+"""
 
 
+# `position` orders the tools in the output of `proxy show` and `proxy test`. `excuse_networks` accepts that wget cannot
+# bypass the proxy for a whole network.
 TOOL = ProxyTool(
     switch="wget",
     resources=resources,

@@ -2,7 +2,11 @@
 
 The record is what the cluster's servers remember about it: its members, their addresses and SSH host keys, and its
 certificates. The cache is in the cluster's local *state folder*, together with the users and the *vault* (the cluster's
-CA and passwords). `facts` is what each host has just reported, by host name.
+CA and passwords). `ClusterState` has the paths of the files in that folder.
+
+`facts` is what each host has just reported, by host name. *Learned* values come from the hosts and not from the
+inventory, such as addresses and ZooKeeper ids. A *route* is a host's address together with the way to reach it over
+SSH.
 
 All functions raise MesosctlError if the state folder cannot be read or written.
 """
@@ -71,6 +75,7 @@ def store_record(cluster: Cluster, record: Record) -> None:
             state.known_hosts, _list_missing_host_keys(cluster, record, KnownHosts(state.known_hosts))
         )
         _append_missing_lines(state.inventories, [os.path.realpath(cluster.path)])
+        # `mesosctl state import` leaves this marker, which is valid only until the next contact with the cluster.
         state.imported.unlink(missing_ok=True)
 
 
@@ -89,6 +94,8 @@ def adopt_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster
     if not re.fullmatch(r"\w[\w.-]*", record.name):
         return None
 
+    # Prefer a folder that already has this cluster's record. Otherwise take the first unused one of NAME, NAME+2,
+    # NAME+3 and so on.
     candidates = chain(list_folders_named(record.name)[:1], folders.generate_further_folders(record.name))
     unused = (state for state in candidates if not (read_known_routes(state) or state.secrets.exists()))
     state = find_folder_with_id(record.name, [record.id]) or next(unused)
@@ -128,7 +135,8 @@ def read_machine_token(cluster: Cluster, *, create: bool = False) -> str:
 def _list_missing_host_keys(cluster: Cluster, record: Record, known: KnownHosts) -> list[str]:
     """Return the lines to add to known_hosts. A key that this machine already has for a host is never replaced."""
     # Skip hosts whose keys the inventory pins. A copy in known_hosts would outlive a correction of the inventory, and
-    # error messages would point to the wrong file.
+    # error messages would point to the wrong file. `host.entry` and `member.address` are both the text by which the
+    # inventory lists a host.
     pinned = {host.entry for host in cluster.hosts if host.has_pinned_keys}
 
     lines = []

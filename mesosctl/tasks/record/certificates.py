@@ -26,8 +26,9 @@ from mesosctl.tasks.sections.ingress import Ingress
 def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """Return the cluster with its current passwords, and with a certificate for each host's present names and address.
 
-    Hosts keep the certificates that still fit, and those of hosts that have left are revoked. A control machine
-    without the CA's key cannot issue any; a safety check then refuses a run that needs one. Nothing is stored here.
+    Hosts keep the certificates that still fit. The certificates of hosts that have left are revoked. A control machine
+    without the CA's key cannot issue certificates, so a safety check refuses a run that needs a new one. Nothing is
+    stored here.
     """
     if not cluster.vault:
         return cluster
@@ -37,7 +38,7 @@ def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> 
     has_stored_vault = ClusterState(cluster.state_dir).secrets.exists()
     current = merge_current_vault(cluster, cluster.vault if has_stored_vault else None, facts) or cluster.vault
 
-    # If the CA's key is on another machine but no host trusts the CA yet, it can simply be replaced by a new one.
+    # `signer` is None if the CA's key is on another machine. If no host trusts that CA yet, it can simply be replaced.
     if not current.signer and _no_host_trusts_a_ca(cluster, facts):
         current = vault.replace_ca(current, cluster)
 
@@ -50,7 +51,7 @@ def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> 
 def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str, Facts]) -> Vault | None:
     """Return the vault that the cluster uses now, or None if neither this machine nor a master has one.
 
-    `own` is this machine's vault, which contributes the CA's private key. Nothing is issued or revoked.
+    `local_vault` is this machine's vault, which contributes the CA's private key. Nothing is issued or revoked.
     """
     current = own
     for master_vault in _read_masters_vaults(cluster, facts):
@@ -63,12 +64,14 @@ def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str,
     if not (current and cluster.record):
         return current
 
+    # The certificates and keys that are installed on each host. `own` are the host's own, as PEM.
     installed = {host.name: facts[host.name].record.held for host in cluster.hosts if host.name in facts}
     if cluster.record.revision:
         current = _keep_recorded_certificates(current, cluster.record)
     else:
-        # The record has never been stored. Before records existed, clusters that shared a state folder revoked each
-        # other's hosts in it. So a revocation of a certificate that is still installed is a mistake, and is dropped.
+        # Revision 0 means that the record has never been stored. Before records existed, two clusters could share one
+        # local state folder, and each then revoked the other's hosts in it. So a revocation of a certificate that is
+        # still installed is a mistake, and is dropped.
         in_use = {
             fingerprint(held.parse_identity(pem).certificate) for files in installed.values() for pem in files.own
         }
@@ -100,7 +103,8 @@ def _read_masters_vaults(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
         except ValueError:
             continue
 
-        # An earlier release rotates the secrets without updating this copy. The master then trusts only other CAs.
+        # An earlier release of mesosctl rotates the secrets without updating this copy. Such a stale copy is recognized
+        # by its CAs: the master no longer trusts any of them.
         trusted = set(server.identity.authorities)
         if not trusted or trusted & set(master_vault.authorities):
             yield master_vault

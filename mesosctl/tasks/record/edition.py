@@ -1,8 +1,11 @@
 """Finds out from the hosts which edition of the defaults a cluster has, and whether the cluster is new.
 
 An *edition* is a numbered set of default values for the inventory's keys, chosen with the key `defaults`. An existing
-cluster keeps its edition when mesosctl is upgraded. The number is stored in the cluster record on the servers, and in a
-small identity file (its *mark*) on every host. `facts` is what each host has reported, by host name.
+cluster keeps its edition when mesosctl is upgraded. The number is stored in the cluster record on the servers (here,
+the hosts with ZooKeeper or a master). It is also in every host's *mark*, a small identity file.
+
+`facts` is what each host has reported, by host name. In it, `identity.record` is the host's mark, and `record.copy` is
+its copy of the cluster record.
 """
 
 from __future__ import annotations
@@ -26,7 +29,10 @@ def choose_for_record(cluster: Cluster) -> int:
 
 
 def read_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
-    """Return the edition that the cluster has had so far. The marks of agents count only if no server has answered."""
+    """Return the edition that the cluster has had so far: the highest one in the record and in the marks.
+
+    Only the servers' marks count, unless no server has answered.
+    """
     copies = recall.list_known_records(cluster, facts)
     in_record = merge_records(copies).edition if copies else _UNRECORDED
     marks = (host.identity.record for host in recall.select_server_facts(cluster, facts) or facts.values())
@@ -39,7 +45,7 @@ def is_raised(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 
 
 def is_new(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Return whether the cluster is new: all hosts that answered are blank, and no state was imported for it.
+    """Return whether the cluster is new: no host that answered was ever part of one, and `state import` was not run.
 
     All servers must have answered. If this machine has a cached record of the cluster, all other hosts must have
     answered too.
@@ -55,6 +61,7 @@ def is_blank(facts: Facts) -> bool:
     """Return whether a host has never been part of a cluster. Installed packages do not count."""
     mesos, zookeeper = facts.mesos, facts.zookeeper
     has_mark = facts.identity.record or facts.record.copy or mesos.installed or zookeeper.ours
+    # `strangers` are running programs of Mesos that mesosctl has not started.
     has_run = mesos.strangers or any(program and program.started for program in (mesos.master, mesos.agent))
     has_mesos_data = mesos.data or mesos.tasks or mesos.volume_paths or mesos.registered_as
     has_zookeeper_data = any(directory.logs or directory.commits for directory in zookeeper.directories.values())

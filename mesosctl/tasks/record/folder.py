@@ -3,9 +3,15 @@
 A *state folder* holds a cluster's keys, secrets and cached record on the machine that runs mesosctl. It is found by the
 cluster's name, so two clusters with one name start out with the same folder. The hosts' `facts` (what they have
 reported) show whose it is. Secrets are copied to the new folder only if the hosts already use them, or if they were
-imported for this inventory.
+imported for this inventory with `mesosctl state import`.
 
-A server is identified by its *route*: its address together with the way to reach it over SSH.
+Words used here:
+
+- The *record* is what a cluster's servers remember about it, such as its id and its members.
+- A server is identified by its *route*: its address together with the way to reach it over SSH.
+- The *vault* holds the CA and the passwords of a secured cluster.
+- `identity.own_addresses(host)` is empty unless the host has been installed before.
+- `is_noted(cluster.path, file)` tells whether a file in the state folder lists the path of this inventory.
 """
 
 from __future__ import annotations
@@ -40,11 +46,13 @@ def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[st
         )
 
     if any(identity.own_addresses(host) for host in facts.values()):
-        # The folder is older than cluster records and cannot be judged, because all servers may have changed since.
+        # The hosts are installed, but the folder has no record, so it dates from before records existed. It cannot be
+        # judged by its servers, because all of them may have been replaced since.
         return set()
 
     if listed_servers := set(read_lines_or_empty(state.members)):
         return set() if listed_servers & own_routes else listed_servers
+
     certified = without_record.read_certified_servers(state) if cluster.vault else set()
     return set() if certified & {alias for host in cluster.hosts for alias in host.aliases} else certified
 
@@ -55,9 +63,7 @@ def is_in_doubt(cluster: Cluster) -> bool:
 
 
 def is_rebuilt(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Return whether the cluster is being rebuilt: its hosts are new, and the folder was imported for this
-    inventory.
-    """
+    """Return whether the cluster is being rebuilt: its hosts are new, and the folder was imported for its inventory."""
     are_new = not any(host.identity.record or identity.own_addresses(host) for host in facts.values())
     return are_new and is_noted(cluster.path, ClusterState(cluster.state_dir).imported)
 
@@ -65,7 +71,8 @@ def is_rebuilt(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Return whether the cluster needs another state folder, because the present one belongs to another cluster.
 
-    A cluster that is being rebuilt inherits the folder instead, unless only other inventories have used it.
+    A cluster that is being rebuilt inherits the folder instead. It does not if the folder has been used before, but
+    never with this inventory.
     """
     state = ClusterState(cluster.state_dir)
     if not (recall.select_server_facts(cluster, facts) and find_foreign_servers(cluster, facts)):

@@ -1,9 +1,12 @@
 """Compares the hosts of an inventory with the members in the cluster record, the list that the servers keep.
 
-The record knows a member by its *entry*, the name or address under which the inventory lists it. `Member.address` holds
-that entry. A member that the inventory no longer has is called *unlisted*. `facts` is what each host has reported over
-SSH, by host name; a host that has not answered has none. Each host also stores the addresses that it has had, in a file
-called its *mark*.
+A host's *entry* is the name or address under which the inventory lists it. The record identifies a member by its entry.
+Despite its name, the field `address` of a `Member` or a `RecordedChange` holds that entry. The address at which the
+other hosts reach a host is its *place*, a `ClusterAddress`.
+
+An *unlisted* member is one that the inventory no longer has. `lost_hosts` in the inventory has the addresses of hosts
+that were replaced while they were down. `facts` is what each host has reported over SSH, by host name. A host that has
+not answered is missing from it. `own_addresses` returns the entries and addresses that a host has stored as its own.
 """
 
 from __future__ import annotations
@@ -93,9 +96,10 @@ def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
 def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
     """Return the `present` members with their recorded SSH users, wherever that loses no information.
 
-    Colleagues log in as different users, and that should not cause a new revision of the record each time. A member
-    keeps its recorded user if other hosts were recorded with that user too, and all of them now have one and the same
-    user. `find_host_with_same_login` can then work out the present user from those hosts.
+    Colleagues log in under different names, and that should not cause a new revision of the record each time. For
+    example, three hosts were recorded with `alice`, and the inventory now has `bob` for all three. They stay recorded
+    with `alice`. If one of them is later deleted from the inventory, `find_host_with_same_login` can tell from the
+    other two that `bob` has replaced `alice`.
     """
     before = {member.address: member for member in recorded}
     users_now: dict[str, list[str]] = {}
@@ -115,7 +119,7 @@ def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]
 
 
 def find_successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[Member, Host]]:
-    """Yield each member whose entry has left the inventory, with the host that has taken its place.
+    """Yield each member whose entry has left the inventory, with the host that has succeeded it.
 
     That host is the same machine, or a clone of it. It is recognized by the addresses that mesosctl has stored on it,
     or by its name if it has not answered.
@@ -136,15 +140,15 @@ def find_successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tu
 
 
 def find_new_entries(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
-    """Return the present entry of each member that has moved, by its former entry."""
+    """Return the present entry of each member whose entry has changed, by its former entry."""
     return {member.address: host.entry for member, host in find_successors(cluster, facts)}
 
 
 def find_new_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
     """Return the present name of each member that was renamed, by its former name."""
     members = cluster.record.members if cluster.record else ()
-    # Leave out reinstalled hosts, which run none of our services. Such a host has nothing in common with the member
-    # that had its entry.
+    # Leave out reinstalled hosts, on which mesosctl has enabled no service. Such a host has nothing in common with the
+    # member that had its entry.
     by_entry = {host.entry: host for host in cluster.hosts if host.name not in facts or facts[host.name].enabled}
     pairs = [(member, by_entry[member.address]) for member in members if member.address in by_entry]
     pairs += find_successors(cluster, facts)
@@ -160,7 +164,7 @@ def find_former_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> set[s
 def plan_changes(cluster: Cluster, record: Record, author: Author) -> Iterator[RecordedChange]:
     """Yield the changes that the inventory would make to the recorded members and their roles.
 
-    The first revision only describes what exists, so its hosts do not count as added.
+    The first revision only describes what exists. So if the record has never been stored, only removals are yielded.
     """
     before, after = record.roles, {host.entry: _list_recorded_roles(host) for host in cluster.hosts}
     names = {member.address: member.name for member in record.members}
@@ -178,8 +182,8 @@ def find_undone_changes(
 ) -> Iterator[RecordedChange]:
     """Yield the membership changes by other machines that the inventory would revert, as an outdated checkout would.
 
-    `machine` is the token of the machine that runs mesosctl now. Its own changes may be reverted, and are not yielded.
-    If it is "", every change counts. At most one change is yielded for each host.
+    `machine` is the random id of the machine that runs mesosctl now. It may revert its own changes, so they are not
+    yielded. If `machine` is "", every change counts. At most one change is yielded for each host.
     """
     explained = {*_list_lost_entries(cluster), *find_new_entries(cluster, facts)}
     for planned in plan_changes(cluster, record, Author(user="")):
@@ -196,6 +200,7 @@ def find_undone_changes(
 
 
 def _map_known_addresses(cluster: Cluster) -> dict[str, ClusterAddress]:
+    """Return the place of each entry. What this machine has learned from the hosts overrides the record."""
     recorded = cluster.record.learned.places if cluster.record else ()
     return {place.entry: place for place in (*recorded, *cluster.origins.learned.places)}
 
@@ -207,7 +212,11 @@ def _list_lost_entries(cluster: Cluster) -> set[str]:
 
 
 def _list_recorded_roles(host: Host) -> tuple[str, ...]:
-    """Return a host's roles as the record stores them: with those that were left out, and without `names`."""
+    """Return a host's roles as the record stores them.
+
+    They include the default roles that the host's OS cannot run (`left_out`). They exclude `Role.NAMES` (service
+    discovery), which the inventory does not assign to hosts.
+    """
     return tuple(sorted(map(str, (host.roles | host.left_out) - {Role.NAMES})))
 
 

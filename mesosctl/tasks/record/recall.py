@@ -1,8 +1,9 @@
 """Finds the newest cluster record, and applies it to the cluster that the inventory declares.
 
-The *record* is what the servers (the hosts with ZooKeeper, a master or Marathon) remember about their cluster. Its
-copies come from the servers' `facts`, which they report over SSH, and from the cache on the control machine, where
-mesosctl runs. Every host also has a *mark*, a small file with its cluster's name and id.
+The *record* is what the servers (the hosts with ZooKeeper or a master) remember about their cluster. Its copies come
+from the servers' `facts`, which they report over SSH, and from the cache on the control machine, where mesosctl runs.
+Every host also has a *mark*, a small file with its cluster's name and id. In a host's facts, `record.copy` is its copy
+of the record, and `identity.record` is its mark.
 
 Only servers are trusted with information about the cluster, because whoever runs tasks may be root on an agent.
 """
@@ -34,7 +35,8 @@ def apply_cluster_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluste
     hosts = _add_recorded_host_keys(cluster.hosts, record)
     cluster = replace(cluster, record=record, hosts=hosts, users=merge_server_users(cluster, facts))
 
-    # If the cache has this revision, then this machine already knows what the record knows, and perhaps more.
+    # `record.learned` holds the addresses, SSH ports and ZooKeeper ids. If the cache has this revision, this machine
+    # already has those values, and perhaps newer ones.
     cached = read_cached(ClusterState(cluster.state_dir))
     if record.revision > (cached.revision if cached else 0):
         cluster = learned.apply_to(cluster, record.learned)
@@ -42,10 +44,10 @@ def apply_cluster_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluste
 
 
 def add_unrecorded_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster whose record also has the hosts that only the servers' configuration mentions.
+    """Return the cluster, with the hosts that only the servers' configuration mentions added to its record.
 
-    Earlier releases added hosts without recording them. If the inventory lacks such a host, the safety checks have to
-    notice that, as they do for any other member.
+    Earlier releases of mesosctl added hosts without recording them. If the inventory lacks such a host, the safety
+    checks have to notice that, as they do for any other member.
     """
     if not cluster.record:
         return cluster
@@ -57,7 +59,10 @@ def add_unrecorded_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Clus
 
 
 def merge_server_users(cluster: Cluster, facts: Mapping[str, Facts]) -> Users:
-    """Return the cluster's users, with the changes that other control machines have stored on the servers."""
+    """Return the cluster's users, with the changes that other control machines have stored on the servers.
+
+    Here, hosts with Marathon count as servers too.
+    """
     on_servers = {
         host_facts.mesos.users
         for name, host_facts in facts.items()
@@ -102,7 +107,11 @@ def list_known_records(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Rec
 
 
 def _merge_newest_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Record:
-    """Merge all known copies of the record, or make an empty one, and add the revocations of earlier releases."""
+    """Merge all known copies of the record, or make an empty one.
+
+    The result also has the revoked certificates that earlier releases of mesosctl kept on the servers, outside the
+    record.
+    """
     known = list_known_records(cluster, facts)
     record = merge_records(known) if known else Record(id=_choose_cluster_id(cluster, facts), name=cluster.name)
     return without_record.add_server_revocations(record, select_server_facts(cluster, facts))
@@ -120,12 +129,13 @@ def _choose_cluster_id(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     if remembered:
         return remembered.most_common(1)[0][0]
 
-    # A cluster that is resolved again keeps the id that it got the first time.
+    # This function may run several times in one command. The cluster keeps the random id that it got the first time.
     return cluster.record.id if cluster.record else secrets.token_hex(16)
 
 
 def _add_recorded_host_keys(hosts: tuple[Host, ...], record: Record) -> tuple[Host, ...]:
     """Return the hosts with the record's SSH host keys wherever this machine knows none."""
+    # `member.address` and `host.entry` are both the text by which the inventory lists a host.
     recorded = {member.address: member.host_keys for member in record.members if member.host_keys}
     return tuple(
         replace(host, host_keys=recorded[host.entry]) if host.entry in recorded and not host.host_keys else host

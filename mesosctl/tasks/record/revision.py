@@ -2,7 +2,8 @@
 
 The *record* lists the cluster's members, certificates and revoked keys. Every server keeps a copy, and the masters also
 keep the cluster's passwords, so that mesosctl can manage the cluster from any machine. A *resource* is a desired state
-of a host, here a shell command that writes or deletes one of these files.
+of a host, here a shell command that writes or deletes one of these files. `facts` is what each host has reported, and
+`cluster.vault` holds the CA, certificates and passwords of a secured cluster.
 
 The files are deliberately not in a host's manifest of managed files. So neither a rollback nor an earlier release of
 mesosctl brings back an older version of them.
@@ -61,10 +62,13 @@ def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Aut
 
 
 def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, configures: bool) -> list[Resource]:
-    """Return the resources that bring a host up to this revision, or remove the record from a former server."""
+    """Return the resources that bring a host up to this revision, or remove the record from a former server.
+
+    Unless the run applies the inventory to the hosts (`configures`), only the record is written.
+    """
     is_server, present = bool(host.roles & identity.SERVERS), facts.record
-    # ZooKeeper's servers have no use for the operators' password, so they keep the passwords only if there is no
-    # master.
+    # A host that runs only ZooKeeper has no use for the operator's password. So it keeps the passwords only if the
+    # cluster has no master.
     keeps_passwords = host.has(Role.MASTER) or (is_server and not cluster.with_role(Role.MASTER))
     passwords = vault.format_for_masters(cluster.vault) if cluster.vault and keeps_passwords else ""
 
@@ -79,7 +83,7 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
 
 
 def removed_file(path: str) -> Resource:
-    """Return the resource with which `reset` deletes one of the record's files."""
+    """Return the resource with which `reset` deletes one of the record's files. It is only reverted, never applied."""
     return Command(name=NAMES[path], check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
 
 
@@ -107,8 +111,8 @@ def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts]
     )
     configured = {address for host in cluster.hosts if host.roles for address in (host.entry, host.address)}
 
-    # The address of a deleted member was kept only for removing that host. If it were recorded, the next run would drop
-    # it, and so would make another revision.
+    # `places` are the addresses at which the hosts reach each other. The address of a deleted member was kept only for
+    # removing that host. If it were recorded, the next run would drop it, and so would make another revision.
     listed = {host.entry for host in cluster.hosts}
     places = tuple(place for place in cluster.origins.learned.places if place.entry in listed)
 
@@ -128,8 +132,8 @@ def _list_issued_certificates(
 ) -> Iterator[Issued]:
     """Yield the certificates for the record: those already listed whose CA is still valid, and the new ones.
 
-    For a member that it has not reached, every run prepares a new certificate that it cannot install. Only the first of
-    these is listed, or the record would grow with each run.
+    Every run prepares a new certificate for a member that it has not reached, but cannot install it. Only the first of
+    these certificates is listed, or the record would grow with each run.
     """
     ca_fingerprints = [authority.fingerprint for authority in secrets.authorities]
     kept = {entry.fingerprint: entry for entry in secrets.issued if entry.authority in ca_fingerprints}
@@ -144,8 +148,9 @@ def _list_issued_certificates(
 
 
 def _store_file(path: str, line: str, guard: str = "") -> Command:
-    """Return the resource that writes one line to a file atomically. The shell code `guard` runs first, and may
-    abort.
+    """Return the resource that writes one line to a file atomically.
+
+    The shell code `guard` runs first, and may abort.
     """
     digest = hashlib.sha256(f"{line}\n".encode()).hexdigest()
     return Command(
