@@ -50,7 +50,7 @@ def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
         return FileReverted(path=APT_CONF, notify=("apt-lists",))
 
     # The URLs in the file contain the proxy's credentials, if it needs any.
-    mode = "0600" if cluster.proxy.username else "0644"  # the URLs contain the login
+    mode = "0600" if cluster.proxy.username else "0644"
     return File(path=APT_CONF, content=content, mode=mode, notify=("apt-lists",))
 
 

@@ -30,11 +30,11 @@ PROFILE = "/etc/profile.d/proxy.sh"
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the file in /etc/profile.d that exports the variables."""
     # The agent's launcher reads this file too, and tasks inherit the variables.
-    readers = (runtime_programs.AGENT.service,) if host.has(Role.AGENT) else ()
+    services_to_restart = (runtime_programs.AGENT.service,) if host.has(Role.AGENT) else ()
 
     if not cluster.proxy.configured or not cluster.proxy.tools.profile:
-        return [FileReverted(path=PROFILE, notify=readers)]
-    return [File(path=PROFILE, content=_render_profile(cluster), notify=readers)]
+        return [FileReverted(path=PROFILE, notify=services_to_restart)]
+    return [File(path=PROFILE, content=_render_profile(cluster), notify=services_to_restart)]
 
 
 @once_per_cluster

@@ -15,6 +15,9 @@ Some fields hold POSIX shell code, which runs on the hosts as root. A newline at
     has COMMAND          whether the command is installed
     as_login COMMAND...  runs a command with the variables of root's login shell
     tell KEY VALUE       sends a line back to mesosctl
+    setting NAME KEY     in `proxy show`: sends its input as the value of one of a program's settings
+    run COMMAND...       in `proxy test`: runs a command without a network
+    saw NAME ADDRESS     in `proxy test`: sends the lines of its input that name a host, as a program's result
 """
 
 from __future__ import annotations

@@ -44,16 +44,19 @@ def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     if not recall.list_server_records(cluster, facts):
         return
 
-    state, copies = ClusterState(cluster.state_dir), recall.list_known_records(cluster, facts)
-    # If the copies have diverged, keep the cached one as it is. It may be the only evidence of that.
+    state = ClusterState(cluster.state_dir)
+    copies = recall.list_known_records(cluster, facts)
+    # Copies have diverged if each has a change that the other lacks. The cached copy is then kept as it is, because it
+    # may be the only evidence of the conflict.
     if not find_diverged_copies(copies):
-        store_record(cluster, max(copies, key=lambda copy: (len(copy.changes), copy.revision)))
+        newest = max(copies, key=lambda copy: (len(copy.changes), copy.revision))
+        store_record(cluster, newest)
     users.store_users(cluster)
 
     # Update the vault only if the hosts trust this machine's CA, or no CA yet. Otherwise the vault may belong to
     # another cluster.
-    trusted = {authority for host in facts.values() for authority in host.identity.authorities}
-    if cluster.vault and (not trusted or trusted & set(cluster.vault.authorities)):
+    trusted_cas = {authority for host in facts.values() for authority in host.identity.authorities}
+    if cluster.vault and (not trusted_cas or not trusted_cas.isdisjoint(cluster.vault.authorities)):
         with lock_state_folder(state):
             stored = vault.read(state)
             current = certificates.merge_current_vault(cluster, stored, facts)

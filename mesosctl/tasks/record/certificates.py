@@ -48,12 +48,12 @@ def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> 
     return cluster if current == cluster.vault else apply_vault(cluster, current)
 
 
-def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str, Facts]) -> Vault | None:
+def merge_current_vault(cluster: Cluster, local_vault: Vault | None, facts: Mapping[str, Facts]) -> Vault | None:
     """Return the vault that the cluster uses now, or None if neither this machine nor a master has one.
 
     `local_vault` is this machine's vault, which contributes the CA's private key. Nothing is issued or revoked.
     """
-    current = own
+    current = local_vault
     for master_vault in _read_masters_vaults(cluster, facts):
         if not current:
             current = master_vault
@@ -64,7 +64,7 @@ def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str,
     if not (current and cluster.record):
         return current
 
-    # The certificates and keys that are installed on each host. `own` are the host's own, as PEM.
+    # The certificates and keys that are installed on each host. `local_vault` are the host's own, as PEM.
     installed = {host.name: facts[host.name].record.held for host in cluster.hosts if host.name in facts}
     if cluster.record.revision:
         current = _keep_recorded_certificates(current, cluster.record)
@@ -72,11 +72,13 @@ def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str,
         # Revision 0 means that the record has never been stored. Before records existed, two clusters could share one
         # local state folder, and each then revoked the other's hosts in it. So a revocation of a certificate that is
         # still installed is a mistake, and is dropped.
-        in_use = {
+        installed_fingerprints = {
             fingerprint(held.parse_identity(pem).certificate) for files in installed.values() for pem in files.own
         }
-        genuine = (revocation for revocation in current.revoked if in_use.isdisjoint(revocation.certificates))
-        current = replace(current, revoked=merge_revocations(cluster.record.revoked, genuine))
+        genuine_revocations = (
+            revocation for revocation in current.revoked if installed_fingerprints.isdisjoint(revocation.certificates)
+        )
+        current = replace(current, revoked=merge_revocations(cluster.record.revoked, genuine_revocations))
 
     return held.adopt_held_certificates(current, installed)
 

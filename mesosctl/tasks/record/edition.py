@@ -53,16 +53,16 @@ def is_new(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     if ClusterState(cluster.state_dir).imported.exists() or not facts or not all(map(is_blank, facts.values())):
         return False
 
-    witnesses = cluster.hosts if recall.list_known_records(cluster, facts) else identity.servers(cluster)
-    return all(host.name in facts for host in witnesses)
+    must_have_answered = cluster.hosts if recall.list_known_records(cluster, facts) else identity.servers(cluster)
+    return all(host.name in facts for host in must_have_answered)
 
 
 def is_blank(facts: Facts) -> bool:
     """Return whether a host has never been part of a cluster. Installed packages do not count."""
     mesos, zookeeper = facts.mesos, facts.zookeeper
-    has_mark = facts.identity.record or facts.record.copy or mesos.installed or zookeeper.ours
+    was_set_up_by_mesosctl = facts.identity.record or facts.record.copy or mesos.installed or zookeeper.ours
     # `strangers` are running programs of Mesos that mesosctl has not started.
     has_run = mesos.strangers or any(program and program.started for program in (mesos.master, mesos.agent))
     has_mesos_data = mesos.data or mesos.tasks or mesos.volume_paths or mesos.registered_as
     has_zookeeper_data = any(directory.logs or directory.commits for directory in zookeeper.directories.values())
-    return not (has_mark or has_run or has_mesos_data or has_zookeeper_data)
+    return not (was_set_up_by_mesosctl or has_run or has_mesos_data or has_zookeeper_data)

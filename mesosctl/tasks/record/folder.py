@@ -41,9 +41,8 @@ def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[st
     state = ClusterState(cluster.state_dir)
     own_routes = {*folders.server_routes(cluster), *cluster.lost_hosts}
     if cached := read_cached(state):
-        return (
-            set() if cached.id in _collect_cluster_ids(cluster, facts) or cached.routes & own_routes else cached.routes
-        )
+        is_ours = cached.id in _collect_cluster_ids(cluster, facts) or bool(cached.routes & own_routes)
+        return set() if is_ours else cached.routes
 
     if any(identity.own_addresses(host) for host in facts.values()):
         # The hosts are installed, but the folder has no record, so it dates from before records existed. It cannot be
@@ -54,7 +53,8 @@ def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[st
         return set() if listed_servers & own_routes else listed_servers
 
     certified = without_record.read_certified_servers(state) if cluster.vault else set()
-    return set() if certified & {alias for host in cluster.hosts for alias in host.aliases} else certified
+    own_aliases = {alias for host in cluster.hosts for alias in host.aliases}
+    return set() if certified & own_aliases else certified
 
 
 def is_in_doubt(cluster: Cluster) -> bool:
@@ -78,12 +78,10 @@ def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     if not (recall.select_server_facts(cluster, facts) and find_foreign_servers(cluster, facts)):
         return False
 
-    cached, silent = (
-        read_cached(state),
-        folders.collect_routes(host for host in cluster.hosts if host.name not in facts),
-    )
-    if cached and any(member.route in silent for member in cached.members):
-        # That member has not answered, and might have the same cluster id as the folder.
+    cached = read_cached(state)
+    unreached_routes = folders.collect_routes(host for host in cluster.hosts if host.name not in facts)
+    if cached and any(member.route in unreached_routes for member in cached.members):
+        # A member of the cached record has not answered. Its cluster id might show that the folder is ours after all.
         return False
 
     may_inherit = not state.inventories.exists() or is_noted(cluster.path, state.inventories)
@@ -97,7 +95,8 @@ def move_to_own_folder(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
     servers are written into it, and by that list the inventory finds it from now on.
     """
     servers = "".join(f"{server}\n" for server in sorted(folders.server_routes(cluster)))
-    with lock_state_folder(list_folders_named(cluster.name)[0]):
+    base_folder = list_folders_named(cluster.name)[0]  # NAME, as opposed to NAME+2, NAME+3 and so on
+    with lock_state_folder(base_folder):
         if existing := find_folder_with_id(cluster.name, _collect_cluster_ids(cluster, facts)):
             write_private(existing.members, servers)
             return existing.folder
@@ -124,17 +123,17 @@ def _list_files_to_copy(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterato
     cluster gets the vault, the users and Marathon's secret keys in any case.
     """
     state, rebuilt = ClusterState(cluster.state_dir), is_rebuilt(cluster, facts)
-    trusted = {authority for host in facts.values() for authority in host.identity.authorities}
-    accepted = {
+    trusted_cas = {authority for host in facts.values() for authority in host.identity.authorities}
+    accepted_ssh_keys = {
         extract_key(line) for host in facts.values() for lines in host.ssh.operator_keys.values() for line in lines
     }
 
     yield state.known_hosts
     if rebuilt:
         yield from (state.users, state.secret_keys)
-    if rebuilt or (cluster.vault and trusted & set(cluster.vault.authorities)):
+    if rebuilt or (cluster.vault and trusted_cas & set(cluster.vault.authorities)):
         yield from (state.secrets, state.authorities, state.password)
-    if extract_key(cluster.keys.operator_public) in accepted:
+    if extract_key(cluster.keys.operator_public) in accepted_ssh_keys:
         yield from (state.operator_key, state.operator_public, state.borrowed_key)
         yield from (state.node_key, state.node_public, state.replaced_keys)
 

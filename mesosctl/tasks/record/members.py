@@ -31,23 +31,26 @@ def plan_members(
     A new host becomes a member only once it was `reached`, because until then its entry may be a typing error. Recorded
     SSH host keys are replaced only by keys that a login to the host has just confirmed.
     """
-    keys = {member.address: member.host_keys for member in record.members}
-    known = {*record.roles, *find_new_entries(cluster, facts).values()}
-    # The record has never been stored, so the cluster may already have hosts that only its configuration mentions.
+    recorded_keys = {member.address: member.host_keys for member in record.members}
+    known_entries = {*recorded_keys, *find_new_entries(cluster, facts).values()}
+    # If the record has never been stored (revision 0), the cluster may already have hosts that only the configuration
+    # of its services mentions.
     if not record.revision:
-        known.update(address for host_facts in facts.values() for address in collect_configured_peers(host_facts))
+        known_entries.update(
+            address for host_facts in facts.values() for address in collect_configured_peers(host_facts)
+        )
 
     def build_member(host: Host) -> Member:
-        proved = host.host_keys if host.name in facts else ()
+        confirmed_keys = host.host_keys if host.name in facts else ()
         return Member(
             name=host.name,
             address=host.entry,
             roles=_list_recorded_roles(host),
-            host_keys=proved or keys.get(host.entry) or host.host_keys,
+            host_keys=confirmed_keys or recorded_keys.get(host.entry) or host.host_keys,
             settings=_export_settings(host),
         )
 
-    hosts = (host for host in cluster.hosts if host.name in reached or host.entry in known)
+    hosts = (host for host in cluster.hosts if host.name in reached or host.entry in known_entries)
     return sort_by_address(build_member(host) for host in hosts if host.roles)
 
 
@@ -65,7 +68,11 @@ def build_host(cluster: Cluster, member: Member) -> Host:
     """
     recorded_ssh = member.settings.get("ssh", {})
     peer = find_host_with_same_login(cluster, member)
-    ssh = peer.ssh if peer else replace(cluster.hosts[0].ssh, user=recorded_ssh.get("user", cluster.hosts[0].ssh.user))
+    if peer:
+        ssh = peer.ssh
+    else:
+        first_host_ssh = cluster.hosts[0].ssh
+        ssh = replace(first_host_ssh, user=recorded_ssh.get("user", first_host_ssh.user))
     port = int(recorded_ssh.get("port", Ssh().port))
     place = _map_known_addresses(cluster).get(member.address)
 
@@ -89,8 +96,12 @@ def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
     recorded = cluster.record.members if cluster.record else ()
     same_user_entries = {other.address for other in recorded if other.user == member.user}
     peers = [host for host in cluster.hosts if host.entry in same_user_entries]
-    with_that_user = [host for host in peers or cluster.hosts if host.ssh.user == member.user]
-    return next(iter(with_that_user or peers), None)
+
+    # Prefer a host that still has the member's user. Otherwise any peer shows which user has replaced that user.
+    for host in peers or cluster.hosts:
+        if host.ssh.user == member.user:
+            return host
+    return peers[0] if peers else None
 
 
 def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
@@ -102,6 +113,8 @@ def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]
     other two that `bob` has replaced `alice`.
     """
     before = {member.address: member for member in recorded}
+
+    # For each recorded user, the present user of every host that was recorded with it.
     users_now: dict[str, list[str]] = {}
     for member in present:
         if member.address in before:
@@ -111,9 +124,13 @@ def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]
         if member.address not in before:
             return member
 
-        user = before[member.address].user
-        has_peers = len(users_now[user]) > 1 or len(present) == 1  # the only host cannot become unlisted
-        return member.with_user(user) if has_peers and len(set(users_now[user])) == 1 else member
+        recorded_user = before[member.address].user
+        present_users = users_now[recorded_user]
+        has_peers = len(present_users) > 1
+        # A cluster's only host needs no peers. An inventory cannot be empty, so that host never becomes unlisted.
+        is_only_host = len(present) == 1
+        all_have_same_user = len(set(present_users)) == 1
+        return member.with_user(recorded_user) if (has_peers or is_only_host) and all_have_same_user else member
 
     return tuple(map(with_recorded_user, present))
 
@@ -127,10 +144,14 @@ def find_successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tu
     members = cluster.record.members if cluster.record else ()
     present = {host.entry for host in cluster.hosts}
     missing = {member.address: member for member in members if member.address not in present}
-    # A clone that has joined as a host of its own still has the original's addresses in its mark.
+    if not missing:
+        return
+
+    # Hosts whose name and entry are as recorded are skipped. One of them may be a clone that has joined as a host of
+    # its own, and still has the original's addresses stored.
     unchanged = {(member.name, member.address) for member in members}
 
-    for host in cluster.hosts if missing else ():
+    for host in cluster.hosts:
         if (host.name, host.entry) in unchanged:
             continue
         if host.name in facts:
@@ -157,8 +178,8 @@ def find_new_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, st
 
 def find_former_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
     """Return every name and address by which the servers may still know the inventory's hosts."""
-    marked = (own_addresses(facts[host.name]) for host in cluster.hosts if host.name in facts)
-    return set(find_new_entries(cluster, facts)).union(*marked)
+    stored_on_hosts = (own_addresses(facts[host.name]) for host in cluster.hosts if host.name in facts)
+    return set(find_new_entries(cluster, facts)).union(*stored_on_hosts)
 
 
 def plan_changes(cluster: Cluster, record: Record, author: Author) -> Iterator[RecordedChange]:
@@ -170,11 +191,12 @@ def plan_changes(cluster: Cluster, record: Record, author: Author) -> Iterator[R
     names = {member.address: member.name for member in record.members}
     names |= {host.entry: host.name for host in cluster.hosts}
 
-    for address, name in sorted(names.items()):
-        old, new = before.get(address, ()), after.get(address, ())
-        if old != new and (record.revision or not new):
+    for entry, name in sorted(names.items()):
+        old, new = before.get(entry, ()), after.get(entry, ())
+        is_removal = not new
+        if old != new and (record.revision > 0 or is_removal):
             revision = record.revision + 1
-            yield RecordedChange(revision=revision, name=name, address=address, before=old, after=new, author=author)
+            yield RecordedChange(revision=revision, name=name, address=entry, before=old, after=new, author=author)
 
 
 def find_undone_changes(
@@ -192,11 +214,18 @@ def find_undone_changes(
 
         past = [change for change in record.changes if change.address == planned.address]
 
-        # Find the last change that moved the host away from the roles that it would now get. If the host would be
-        # added, any change counts: a removed host must not return unnoticed with other roles either.
-        starts = [index for index, change in enumerate(past) if change.before == planned.after or not planned.before]
-        since = past[starts[-1] :] if starts else []
-        yield from [change for change in since if not machine or change.author.machine != machine][:1]
+        # The plan reverts a past change if it gives the host the roles that it had before that change. A plan that adds
+        # the host reverts any past change, because a removed host must not return unnoticed, even with other roles.
+        adds_host = not planned.before
+        reverted_indexes = [index for index, change in enumerate(past) if change.before == planned.after or adds_host]
+        if not reverted_indexes:
+            continue
+
+        # The last such change is undone, and so are all that followed it. Report the first by another machine.
+        for change in past[reverted_indexes[-1] :]:
+            if not machine or change.author.machine != machine:
+                yield change
+                break
 
 
 def _map_known_addresses(cluster: Cluster) -> dict[str, ClusterAddress]:

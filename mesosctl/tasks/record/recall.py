@@ -78,8 +78,8 @@ def select_server_facts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Fa
     """
     answered = [facts[host.name] for host in identity.servers(cluster) if host.name in facts]
     ids = Counter(server.record.copy.id for server in answered if server.record.copy)
-    usual_id = ids.most_common(1)[0][0] if ids else None
-    return [server for server in answered if not server.record.copy or server.record.copy.id == usual_id]
+    most_common_id = ids.most_common(1)[0][0] if ids else None
+    return [server for server in answered if not server.record.copy or server.record.copy.id == most_common_id]
 
 
 def list_server_records(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Record]:
@@ -123,11 +123,11 @@ def _choose_cluster_id(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     If the hosts' marks have an id, the record was only lost or is out of reach, and that id is reused. Otherwise the id
     is new.
     """
-    witnesses = select_server_facts(cluster, facts) or facts.values()
-    marks = (host_facts.identity.record for host_facts in witnesses)
-    remembered = Counter(mark.id for mark in marks if mark and mark.id and mark.name == cluster.name)
-    if remembered:
-        return remembered.most_common(1)[0][0]
+    hosts_to_ask = select_server_facts(cluster, facts) or facts.values()
+    marks = (host_facts.identity.record for host_facts in hosts_to_ask)
+    id_counts = Counter(mark.id for mark in marks if mark and mark.id and mark.name == cluster.name)
+    if id_counts:
+        return id_counts.most_common(1)[0][0]
 
     # This function may run several times in one command. The cluster keeps the random id that it got the first time.
     return cluster.record.id if cluster.record else secrets.token_hex(16)

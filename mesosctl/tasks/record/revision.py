@@ -55,10 +55,10 @@ def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Aut
         record = replace(record, issued=tuple(sorted(issued)), revoked=cluster.vault.revoked)
 
     # No new revision is needed if all copies of the present revision already say the same.
-    latest = [copy for copy in recall.list_known_records(cluster, facts) if copy.revision == record.revision]
-    essential = _ignore_incidental_changes(record, latest[0]) if latest else record
-    is_stored = latest and all(copy == essential for copy in latest)
-    return essential if is_stored else replace(record, revision=record.revision + 1)
+    stored_copies = [copy for copy in recall.list_known_records(cluster, facts) if copy.revision == record.revision]
+    without_incidental_changes = _ignore_incidental_changes(record, stored_copies[0]) if stored_copies else record
+    is_stored = stored_copies and all(copy == without_incidental_changes for copy in stored_copies)
+    return without_incidental_changes if is_stored else replace(record, revision=record.revision + 1)
 
 
 def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, configures: bool) -> list[Resource]:
@@ -66,7 +66,8 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
 
     Unless the run applies the inventory to the hosts (`configures`), only the record is written.
     """
-    is_server, present = bool(host.roles & identity.SERVERS), facts.record
+    is_server = bool(host.roles & identity.SERVERS)
+    present = facts.record  # the host's present copies of the record and of the passwords
     # A host that runs only ZooKeeper has no use for the operator's password. So it keeps the passwords only if the
     # cluster has no master.
     keeps_passwords = host.has(Role.MASTER) or (is_server and not cluster.with_role(Role.MASTER))
@@ -102,8 +103,10 @@ def _ignore_incidental_changes(record: Record, stored: Record) -> Record:
 
 def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author) -> Record:
     """Return the record with the inventory's members, the changes that lead to them, and their addresses."""
-    declared = members.plan_members(cluster, record, facts, facts.keys())
+    # A member's `address` is its *entry*, the text by which the inventory lists the host (`host.entry`).
+    declared = members.plan_members(cluster, record, facts, reached=facts.keys())
     entries = {member.address for member in declared}
+    # Record removals (no roles `after`), and the changes of members. A new host that was not reached is no member yet.
     changes = (
         change
         for change in members.plan_changes(cluster, record, author)
@@ -128,20 +131,21 @@ def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts]
 
 
 def _list_issued_certificates(
-    secrets: Vault, facts: Mapping[str, Facts], member_names: Collection[str]
+    cluster_vault: Vault, facts: Mapping[str, Facts], member_names: Collection[str]
 ) -> Iterator[Issued]:
     """Yield the certificates for the record: those already listed whose CA is still valid, and the new ones.
 
     Every run prepares a new certificate for a member that it has not reached, but cannot install it. Only the first of
     these certificates is listed, or the record would grow with each run.
     """
-    ca_fingerprints = [authority.fingerprint for authority in secrets.authorities]
-    kept = {entry.fingerprint: entry for entry in secrets.issued if entry.authority in ca_fingerprints}
+    ca_fingerprints = [authority.fingerprint for authority in cluster_vault.authorities]  # the current CA comes first
+    kept = {entry.fingerprint: entry for entry in cluster_vault.issued if entry.authority in ca_fingerprints}
     holders_with_current_ca = {entry.holder for entry in kept.values() if entry.authority == ca_fingerprints[0]}
     yield from kept.values()
 
-    for holder, certified in secrets.hosts.items():
-        certificate_fingerprint, host = fingerprint(certified.identity.certificate), holder.rpartition("@")[2]
+    for holder, certified in cluster_vault.hosts.items():
+        certificate_fingerprint = fingerprint(certified.identity.certificate)
+        host = holder.rpartition("@")[2]  # a holder is HOST or agent@HOST
         is_first_for_member = host in member_names and holder not in holders_with_current_ca
         if certificate_fingerprint not in kept and (host in facts or is_first_for_member):
             yield Issued(holder, certificate_fingerprint, ca_fingerprints[0])
