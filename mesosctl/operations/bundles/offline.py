@@ -1,11 +1,16 @@
 """Installs software from an offline bundle on hosts that cannot reach any package source.
 
-A bundle is a file with OS packages, tarballs and Docker images (see `mesosctl.distribution.offline`). The files in it
-are called "members" or "parts". A "system" is an operating system and architecture for which it has packages.
+`BundleSource` first asks each host which of the packages and images it needs (the "survey"). Those are uploaded, and
+become the only package source of apt or dnf for this run. The host's own sources stay as they are. Afterwards the
+uploaded files are deleted.
 
-`BundleSource` first asks each host which of the packages and images it needs. Those are uploaded, and become the only
-package source of apt or dnf for this run. The host's own sources stay as they are. Afterwards the uploaded files are
-deleted.
+Words used here:
+
+- bundle: a file with OS packages, tarballs and Docker images (see `mesosctl.distribution.offline`).
+- member, or part: one file in the bundle.
+- system: an operating system and architecture for which the bundle has packages.
+- run: a set of connected hosts, with the "facts" that each has reported about itself.
+- step: a unit of work in a run. It returns "resources", the desired states of a host, such as installed packages.
 """
 
 from __future__ import annotations
@@ -99,11 +104,11 @@ class BundleSource:
         return {system.folder: _Index(self.bundle, system) for system in self.bundle.manifest.systems}
 
     def provide_tarballs(self, cluster: Cluster) -> None:
-        """Copy the inventory's tarballs from the bundle to the control machine. Raise RefusedError if it lacks one."""
+        """Copy the inventory's tarballs from the bundle to this machine. Raise RefusedError if the bundle lacks one."""
         self._extract_tarballs(cluster, tarball.list_declared(cluster))
 
     def _extract_tarballs(self, cluster: Cluster, tarballs: Iterable[tarball.DeclaredTarball]) -> None:
-        """Extract the tarballs that would otherwise be downloaded, unless the control machine has them already."""
+        """Extract the tarballs that would otherwise be downloaded, unless this machine has them already."""
         for declared in tarballs:
             path, name = locate_tarball(cluster, declared.tarball), f"tarballs/{declared.tarball.sha256}"
             if path.exists() or not declared.tarball.is_remote:
@@ -174,6 +179,7 @@ class BundleSource:
             answer = ask_one(run, host, program, PrintedValues, timeout=run.options.host_timeout)
             self._record_needs(host, system, required_packages[host.name], answer)
             self.needs[host.name].runs_images = runs_images
+            # The program has also reported which installed packages the installation would remove.
             run.facts[host.name] = replace(facts, packages=package_removals.parse_answer(answer))
 
         hosts = [host for host in run.alive if installs_software or required_packages[host.name]]
@@ -199,8 +205,9 @@ class BundleSource:
         return replace(result, severity=Severity.OK, text="the bundle has all packages", fix="")
 
     def wrap_steps(self, steps: Sequence[Step]) -> list[Step]:
-        """Return the steps with the bundle as their package source, preceded by the upload and followed by the
-        images.
+        """Return the steps with the bundle as their package source.
+
+        A step that uploads the parts is added at the beginning, and one that loads the Docker images at the end.
         """
         local_steps = [Step(step.stage, partial(_use_bundle_packages, step)) for step in steps]
         return [Step(PARTS, self._make_upload_resources), *local_steps, Step(IMAGES, self._make_image_resources)]
@@ -218,6 +225,7 @@ class BundleSource:
             "form": LAYERS,
             "source": SOURCE,
         }
+
         return (
             render_script("operations/bundles/offline.sh", {})
             + render_script("operations/bundles/offline_look.sh", variables)
@@ -252,9 +260,7 @@ class BundleSource:
         )
 
     def _provide_runtimes(self, run: Run) -> None:
-        """Take from the bundle the builds of mesosctl's runtime that fit the hosts' Pythons, so that nothing is
-        downloaded.
-        """
+        """Cache the bundle's builds of mesosctl's own Mesos that fit the hosts' Pythons, so that none is downloaded."""
         for host in run.alive:
             facts = run.facts[host.name]
             platform = platform_of(host, facts) if runs_bundled(run.cluster, host, facts) else None
@@ -282,6 +288,7 @@ class BundleSource:
         if self._need_mirror:
             return RefusedError(message, where=str(self._path), fix=MIRROR)
 
+        # The new bundle should have all that this one has, plus the systems that it lacks.
         systems = (*manifest.systems, *self._other_systems.values())
         options = [f" --os {system.os}" for system in systems]
         options += [" --repo FILE" for system in systems if system.manager == "dnf"]
@@ -310,6 +317,7 @@ class BundleSource:
             return []
 
         members = _list_members(needs)
+        # The checksums of the parts, in the format of `sha256sum`.
         sums = "".join(f"{self.bundle.manifest.files[member].sha256}  {_get_file_name(member)}\n" for member in members)
         index = self._indices[needs.system.folder].packed if needs.packages else ""
         digest = hashlib.sha256((sums + index).encode()).hexdigest()
@@ -339,9 +347,7 @@ class BundleSource:
         ]
 
     def _pack_archives(self, members: Sequence[str]) -> Iterator[SentFile]:
-        """Yield the members in archives of a moderate size, so that an interrupted upload need not start from the
-        beginning.
-        """
+        """Yield the members in archives of a moderate size, so that an interrupted upload need not start over."""
         sizes = {member: self.bundle.manifest.files[member].size for member in members}
         group: list[str] = []
         for member in members:
@@ -381,8 +387,8 @@ class BundleSource:
 def _protect_from_pruning(client: str, image: str) -> Command:
     """Return the resource that gives an image an extra tag, so that the agent never deletes it.
 
-    The agent may have pulled the image before it came in a bundle. It keeps such an image only if that has a tag from
-    elsewhere.
+    The agent deletes unused images that it has pulled itself, and it may have pulled this one before it came in a
+    bundle. It keeps such an image only if the image also has a tag that the agent did not create.
     """
     tag = f"mesosctl-bundle:{hashlib.sha256(image.encode()).hexdigest()[:12]}"
     inspect = f"{client} image inspect --format '{{{{.Id}}}}'"
@@ -407,8 +413,10 @@ class _Index:
         return base64.b64encode(gzip.compress(self._text, mtime=0)).decode()
 
     def resolve(self, answer: PrintedValues) -> tuple[list[str], set[str]]:
-        """Return the files that a host's package manager would install, and the missing packages that the bundle
-        lacks.
+        """Interpret a host's `answer` to the survey.
+
+        Return the package files that its package manager would install, and the names of the packages that it needs but
+        the bundle lacks.
         """
         if self._system.manager == "dnf":
             table = "\n".join(answer.all("table"))

@@ -1,6 +1,6 @@
 """Protects a cluster's apps, pods and jobs (its "dependents") from the side effects of an operation.
 
-The runner, which performs every operation that changes hosts, makes two checks through `rule.Dependents`:
+Every operation that changes hosts gets two checks, which `rule.Dependents` coordinates:
 
 - `before`: the plan lists the dependents that will lose something they use, such as secrets or the ingress. The
   operation is refused until the operator accepts the loss.

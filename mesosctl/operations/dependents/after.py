@@ -3,7 +3,9 @@
 `rule.Dependents` calls `select_working_apps` with the list of apps that Marathon gave before the first change, and then
 `await_working`. An app is checked only if all its instances were ready, and only as long as nobody changes or scales
 it. It works again when as many instances are ready and the ingress (the cluster's load balancer) serves the same URLs.
-If all apps work at once, there is no wait.
+If all apps work at the first poll, there is no wait.
+
+A "refusal" is a failed safety check. `context.accepted` has those that the operator has overridden with `--accept`.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ QUIET_SECONDS = 5.0
 POLL_SECONDS = 0.5
 
 END_TASKS = frozenset({"agent-removed", "agent-work-dir", "agent-tls", "agent-authentication", "agent-containers"})
-"""The ids of the refusals (failed safety checks) which warn that the tasks on their hosts will be stopped."""
+"""The ids of the refusals which warn that the tasks on their hosts will be stopped."""
 GIVE_UP_APPS = frozenset({"marathon-zk-path", "marathon-principal", "marathon-removed"})
 """The ids of the refusals which warn that Marathon will lose all its apps."""
 
@@ -56,9 +58,12 @@ def select_working_apps(
 ) -> dict[str, AppState]:
     """Return the apps and pods that worked before the operation and must work after it, by id.
 
-    Apps that are expected to suffer are left out: those in `named`, which the plan has listed, those listed by a
-    refusal that the operator has accepted, and those with an instance on an agent that loses its tasks. `lost` has the
-    hosts that the operation does not contact.
+    Apps that are expected to suffer are omitted:
+
+    - those in `named`, which the plan has listed;
+    - those that an accepted refusal lists;
+    - those with an instance on an agent that loses its tasks, such as one of the `lost` hosts, which the operation
+      does not contact.
     """
     accepted = context.accepted.problems
     if any(problem.id in GIVE_UP_APPS for problem in accepted):
@@ -146,10 +151,11 @@ def _find_shortfalls(
 
 def _find_shortfall(before: AppState, now: AppState) -> Shortfall | None:
     """Return why the app works less well now than before the operation, or None if it has recovered."""
-    # Between two crashes, the app may look ready.
+    # Between two crashes, the app may look ready. `cause` is Marathon's explanation of what is wrong.
     if now.crash_loop:
         return Shortfall(now.cause)
-    # Tasks on absent hosts look ready, but that is only their last known state.
+    # Tasks on agents that have not returned since a master's failover look ready, but that is only their last known
+    # state.
     if now.diagnosis and now.diagnosis.absent_hosts:
         return Shortfall(now.cause)
     if now.ready_count < before.wanted:
@@ -173,6 +179,7 @@ def _find_shortfall(before: AppState, now: AppState) -> Shortfall | None:
 
 
 def _decode_states(listed: Listing) -> dict[str, AppState]:
+    # A `ShownSpec` pairs the decoded answer with its raw JSON.
     apps = (ShownSpec(decode_answer(app, AppAnswer, "Marathon"), app) for app in listed.apps)
     pods = (ShownSpec(decode_answer(pod, PodAnswer, "Marathon"), pod) for pod in listed.pods)
     return build_states([*apps, *pods])
@@ -198,6 +205,7 @@ def _read_revision(app: AppState) -> object:
 
 
 def _format_shortfalls(pending: Mapping[str, Shortfall]) -> Iterator[str]:
+    """Yield a line for each of the first few apps, and then the number of the others."""
     for id in sorted(pending)[:SHOWN]:
         yield f"  - {id}: {pending[id].reason}"
     if len(pending) > SHOWN:

@@ -1,8 +1,11 @@
 """Finds the apps, pods and jobs that an operation would deprive of something they use.
 
 `rule.Dependents` calls this before the first change. `find_withdrawals` compares what the hosts provide now (secrets,
-DNS names, the ingress, agents) with what they will provide afterwards. Each thing that is taken away is a `Withdrawal`.
-`find_losses` then pairs each withdrawal with the apps, pods and jobs that use it, its "dependents".
+DNS names, the ingress or load balancer, agents) with what they will provide afterwards. Each thing that is taken away
+is a `Withdrawal`. `find_losses` then pairs each withdrawal with the apps, pods and jobs that use it, its "dependents".
+
+The present state comes from the "facts" that each host has reported. The future state comes from the operation's
+`Impact`, whose field `applies` is the cluster configuration that it will apply, if any.
 
 Running tasks and persistent volumes are not covered here. An operation that destroys them lists the affected apps
 itself, in `Impact.interrupted`.
@@ -68,7 +71,7 @@ class Withdrawal:
     """Something that the cluster provides, and may not after the operation."""
 
     id: str
-    """The id of the refusal, which the operator passes to `--accept`."""
+    """The id that the operator passes to `--accept` to allow the withdrawal."""
     what: str
     """The beginning of the message. A colon and the names of the affected dependents follow it."""
     fix: str
@@ -92,6 +95,7 @@ class Loss(NamedTuple):
         return f"{self.withdrawal.what}: {', '.join(names[:_SHOWN])}{more}"
 
     def to_refusal(self) -> Problem:
+        """Return the problem that stops the operation until the operator accepts this loss."""
         apps = tuple(dependent.id for dependent in self.dependents)
         return Problem(self.withdrawal.id, (), str(self), self.withdrawal.fix, apps=apps, may_be_accepted=True)
 
@@ -124,6 +128,7 @@ def find_withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]
 
     Marathon is not asked, so some of these withdrawals may affect nobody.
     """
+    # `context.limit` has the hosts that are selected for this operation.
     selected_facts = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
     taken = [
         *_find_announced_withdrawals(impact.applies or context.cluster, impact),
@@ -194,8 +199,8 @@ class _Accounts(NamedTuple):
 def _find_account_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal if tasks without a `user` will run as another account than now.
 
-    It affects those that write to a directory of their host. An agent gives a persistent volume to the new account, but
-    never changes the owner of such a directory.
+    This affects the tasks that write to a directory of their host. An agent gives a persistent volume to the new
+    account, but never changes the owner of a host directory.
     """
     new = _Accounts.from_flags({**task_user.marathon_flags(cluster, bundled=True), **cluster.marathon.flags})
     present = {_Accounts.from_flags(facts.mesos.marathon.flags) for facts in hosts if facts.mesos.marathon}
@@ -238,9 +243,7 @@ def _find_leaving_agents_withdrawal(cluster: Cluster, impact: Impact) -> Iterato
 
 
 def _find_former_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
-    """Yield a withdrawal for the selected hosts that run an agent now, but no longer have that role in the
-    inventory.
-    """
+    """Yield a withdrawal for the selected hosts that run an agent, but lack that role in the inventory."""
     surveyed = (host for host in context.limit.hosts if host.name in context.facts)
     if former := [host for host in surveyed if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)]:
         yield _make_agents_withdrawal(cluster, former)
@@ -284,7 +287,9 @@ def _find_relabelled_agents_withdrawal(context: ClusterReader, cluster: Cluster)
 
 
 def _describe_for_constraints(flags: Mapping[str, str]) -> Json:
-    """Return the fields that constraints can test of an agent with these flags, as in the master's `/slaves`."""
+    """Describe an agent with these flags as the master's `/slaves` would, with only the fields that constraints
+    test.
+    """
     domain = None
     with suppress(ValueError):  # it is not set, or names a file
         domain = json.loads(flags.get("domain", ""))
@@ -323,7 +328,8 @@ def _find_names_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator
 def _find_ingress_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal for the URLs that the ingress may stop serving, if a selected host runs it now.
 
-    All URLs are lost if no host keeps the role. Otherwise only those outside the configured groups and ports are.
+    All URLs are lost if no host keeps the role. Otherwise, only the URLs outside the configured groups and ports are
+    lost.
     """
     if not any(INGRESS.service in facts.enabled for facts in hosts):
         return
@@ -342,9 +348,9 @@ def _find_ingress_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterat
 
 
 def _find_announced_withdrawals(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
-    """Yield the withdrawals of DNS names and of the ingress, if the operation is meant to end that role.
+    """Yield the withdrawals of DNS names and of the ingress, if the operation is meant to end those roles.
 
-    That is so if it announces the end of the role, or removes all hosts that have it.
+    It is meant to end a role if it announces that in `impact.ends`, or if it removes all hosts that have the role.
     """
     for role, withdrawal in ((Role.NAMES, _NO_NAMES), (Role.INGRESS, _NO_INGRESS)):
         hosts = cluster.with_role(role)

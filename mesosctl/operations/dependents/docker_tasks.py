@@ -1,4 +1,4 @@
-"""Restarts Docker on an agent, and waits until Marathon has replaced the tasks that this has killed.
+"""Restarts Docker on an agent, and waits until Marathon has replaced the tasks that the restart has killed.
 
 Some restarts of the Docker daemon kill its containers. An operation then restarts one agent after the other, through
 `rule.Dependents`, so that the apps of one agent have recovered before the next is touched.
@@ -48,6 +48,7 @@ def restart_and_wait(
     if not (killed_tasks and run.is_alive(host.name)):
         return None
 
+    # At first, these are all apps that had a killed task.
     recovering = _find_recovering_apps(before, before, killed_tasks)
 
     def have_recovered() -> bool:
@@ -65,6 +66,7 @@ def restart_and_wait(
 
 def _decode_docker_apps(listed: Listing) -> dict[str, AppState]:
     apps = (app for app in listed.apps if (app.get("container") or {}).get("type") == "DOCKER")
+    # A `ShownSpec` pairs the decoded answer with its raw JSON.
     return build_states(ShownSpec(decode_answer(app, AppAnswer, "Marathon"), app) for app in apps)
 
 

@@ -1,8 +1,9 @@
 """Fetches the list of Marathon's apps, pods and jobs, for the checks before and after an operation.
 
 The requests are made over SSH by a host that runs Marathon, with the password that this host has. So they also work
-while passwords and CAs are being replaced, and from a control machine (where mesosctl runs) that has lost them.
-Fetching takes one round trip, on the connection that was opened to gather the host's facts.
+while passwords and CAs are being replaced, and if the machine that runs mesosctl has lost its copies of them. Fetching
+takes one round trip, on the connection that was opened to gather the host's "facts" (what it reports about itself). A
+`Run` holds such connections.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ _TIMEOUT = 60.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Listing:
-    """Marathon's apps, pods and jobs. They are not decoded, because a run that changes nothing hardly reads them."""
+    """Marathon's apps, pods and jobs, as raw JSON. An operation that changes nothing hardly reads them."""
 
     apps: Sequence[Json] = ()
     pods: Sequence[Json] = ()
@@ -42,7 +43,7 @@ class Listing:
 def has_run(context: ClusterReader) -> bool:
     """Whether the gathered facts show that the cluster's Marathon was ever started.
 
-    If there are no facts of a Marathon host, a started service on any other host counts as evidence.
+    If no Marathon host has reported facts, a started service on any other host counts as evidence.
     """
     hosts, facts = context.cluster.with_role(Role.MARATHON), context.facts
     if any(host.name in facts for host in hosts):
@@ -94,7 +95,7 @@ def fetch_in_run(run: Run, hosts: Sequence[Host], *, with_jobs: bool = False) ->
 
 
 def _build_program(cluster: Cluster, host: Host, *, with_jobs: bool) -> str:
-    """Return the shell program that requests the listing on a Marathon host, and prints it.
+    """Return the shell program that requests the listing on a Marathon host, and prints it with `tell KEY VALUE`.
 
     Apps and pods are requested at the same time, but printed in turn, because long lines would get mixed up.
     """

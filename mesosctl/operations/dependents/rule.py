@@ -25,6 +25,7 @@ class Dependents:
 
     context: ClusterReader
     impact: Impact
+    """What the operation declares about its own effect on apps."""
     lost: Collection[str]
     """The hosts that must not be contacted."""
     losses: list[str] = field(default_factory=list, init=False)
@@ -44,6 +45,7 @@ class Dependents:
         if not withdrawn:
             return
 
+        # Without a certain withdrawal, nothing may be lost at all. Then jobs are skipped, and silence needs no warning.
         is_certain = any(withdrawal.is_certain for withdrawal in withdrawn)
         self._fetch_listing(with_jobs=is_certain)
         if self._listing is None:
@@ -60,14 +62,15 @@ class Dependents:
     def note_working(self, *, afresh: bool) -> AppWatch | None:
         """Record which apps work, right before the first change. Pass `afresh` if time has passed since `check`.
 
-        Returns the function through which the run makes a restart that kills tasks, and which then waits for the apps
-        to recover. Returns None if the operation's apps are not watched, or there are no apps.
+        Return a wrapper for restarts that kill tasks: it makes the restart, and then waits for the apps to recover.
+        Return None if the operation's apps are not watched, or there are no apps.
         """
         if not self.impact.is_watched:
             return None
 
         if afresh or not self._is_asked:
             self._fetch_listing(with_jobs=False)
+        # Marathon has run in this cluster, but does not answer now.
         is_silent = self._listing is None and listing.has_run(self.context)
         if is_silent:
             self.context.events.warn("note: Marathon does not answer, so its apps will not be checked afterwards")

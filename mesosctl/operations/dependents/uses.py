@@ -31,9 +31,7 @@ class Uses:
         return self._spec is None or uses_names(self._spec)
 
     def has_ingress_labels(self) -> bool:
-        """Whether its labels ask the ingress for a route. Labels that only keep its ports off the ingress do not
-        count.
-        """
+        """Whether its labels ask the ingress for a route. Labels that only opt out of the ingress do not count."""
         if self._spec is None:
             return True
         return isinstance(self._spec, App) and has_labels(self._spec) and bool(self._list_routes())
@@ -46,8 +44,8 @@ class Uses:
     def would_lose_url(self, settings: Ingress, served: Iterable[AppUrl]) -> bool:
         """Whether an ingress with these settings would stop serving one of the URLs in `served`.
 
-        The answer is False for an unreadable definition, because every `bootstrap` asks this. The check after the
-        operation covers such an app.
+        The answer is False for an unreadable definition. Every `bootstrap` asks this question, and would otherwise
+        always be refused. The check after the operation still covers such an app.
         """
         ingress = IngressFacts(public_groups=frozenset(settings.groups), service_ports=tuple(settings.ranges))
         routes = {route.index: route for route in self._list_routes()}
@@ -72,6 +70,7 @@ def _parse_definition(id: str, definition: Json) -> RunSpec | None:
         # The ids of apps and pods are paths, so this is a job.
         if not id.startswith("/"):
             return make_job_app(read({"id": id, "run": definition}, JobSpec))
+        # Drop the fields that Marathon adds to a definition, such as its version and tasks.
         written = {name: value for name, value in definition.items() if name not in ADDED_FIELDS} | {"id": id}
         return parse_pod(written) if "containers" in written else parse_app(written)
     except ModelError:
