@@ -127,11 +127,12 @@ class BundleSource:
         """
         self.survey(run, steps)
         if self.problems:
-            hosts: dict[str, list[str]] = {}
+            hosts_by_problem: dict[str, list[str]] = {}
             for host, problems in self.problems.items():
                 for problem in problems:
-                    hosts.setdefault(problem, []).append(host)
-            raise self._make_mismatch_error([f"{', '.join(names)}: {problem}" for problem, names in hosts.items()])
+                    hosts_by_problem.setdefault(problem, []).append(host)
+            lines = [f"{', '.join(names)}: {problem}" for problem, names in hosts_by_problem.items()]
+            raise self._make_mismatch_error(lines)
 
         if any("zookeeper_package" in step.stage.components for step in steps):
             self._extract_tarballs(run.cluster, tarball.list_pinned_for_hosts(run.cluster, run.facts))
@@ -141,8 +142,12 @@ class BundleSource:
 
         A host that fails drops out of the run. Raise RefusedError if the bundle is damaged.
         """
-        self.needs, self.problems, self._other_systems, self._need_mirror = {}, {}, {}, set()
+        self.needs = {}
+        self.problems = {}
+        self._other_systems = {}
+        self._need_mirror = set()
         self._conflicts = False
+
         installs_software = package_removals.SOFTWARE.name in (step.stage.name for step in steps)
         required_packages = {
             host.name: _list_required_packages(steps, run.cluster, host, run.facts[host.name]) for host in run.alive
@@ -183,6 +188,7 @@ class BundleSource:
             run.facts[host.name] = replace(facts, packages=package_removals.parse_answer(answer))
 
         hosts = [host for host in run.alive if installs_software or required_packages[host.name]]
+        # Reading `_indices` verifies and loads them, before the hosts are surveyed in parallel.
         if self._indices:
             run.on_hosts(FACTS_STAGE, hosts, survey_host, shown=False)
         self._verify(member for needs in self.needs.values() for member in _list_members(needs))
@@ -222,7 +228,7 @@ class BundleSource:
             "index": self._indices[system.folder].packed,
             "names": "\n".join(" ".join(item.names) for _, item in required_packages),
             "images": "\n".join(f"{image.name} {image.layers}" for image in images),
-            "form": LAYERS,
+            "form": LAYERS,  # the format with which `docker image inspect` identifies an image
             "source": SOURCE,
         }
 
@@ -238,10 +244,10 @@ class BundleSource:
         self, host: Host, system: TargetSystem, required_packages: Sequence[tuple[str, Packages]], answer: PrintedValues
     ) -> None:
         """Parse the output of a host's survey program, and record what it needs and why the bundle may not fit."""
-        files, unknown = self._indices[system.folder].resolve(answer)
+        files, unavailable = self._indices[system.folder].resolve(answer)
         lacking: dict[str, list[str]] = {}
         for title, item in required_packages:
-            if absent := [name for name in item.names if name in unknown]:
+            if absent := [name for name in item.names if name in unavailable]:
                 lacking[title] = absent
 
         errors = list(dict.fromkeys([*answer.all("conflict"), *answer.all("error")]))
@@ -253,9 +259,9 @@ class BundleSource:
 
         images = {image.name: image for image in self.bundle.manifest.images}
         self.needs[host.name] = HostNeeds(
-            system,
-            files,
-            [images[name] for name in answer.all("image")],
+            system=system,
+            packages=files,
+            images=[images[name] for name in answer.all("image")],
             there=frozenset(answer.all("there")),
         )
 
@@ -300,14 +306,14 @@ class BundleSource:
         hint = ", with --package NAME for each of these packages that is missing or too old" if self._conflicts else ""
         missing_architectures = {system.architecture for system in self._other_systems.values()}
         missing_architectures -= {system.architecture for system in manifest.systems}
-        architecture = "".join(f" --arch {name}" for name in sorted(missing_architectures))
+        arch_options = "".join(f" --arch {name}" for name in sorted(missing_architectures))
         images = "".join(f" --image {image.name}" for image in manifest.images)
 
         return RefusedError(
             message,
             where=str(self._path),
             fix=f"make another one on a machine with internet{hint}:\n"
-            f"    mesosctl bundle create INVENTORY{system_options}{architecture}{images} -o {self._path.name}",
+            f"    mesosctl bundle create INVENTORY{system_options}{arch_options}{images} -o {self._path.name}",
         )
 
     def _make_upload_resources(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -334,15 +340,14 @@ class BundleSource:
             "mark": MARK,
             "state": digest,
         }
+        not_uploaded = [member for member in members if _get_file_name(member) not in needs.there]
         return [
             Delivery(
                 name=f"{' and '.join(descriptions)} of the bundle ({size / 1e6:.0f} MB)",
                 check=f'[ "$(cat {SOURCE}/complete 2>/dev/null)" = {digest} ]',
                 apply=render_script("operations/bundles/offline.sh", {})
                 + render_script("operations/bundles/offline_unpack.sh", values),
-                files=tuple(
-                    self._pack_archives([member for member in members if _get_file_name(member) not in needs.there])
-                ),
+                files=tuple(self._pack_archives(not_uploaded)),
             )
         ]
 
@@ -367,7 +372,8 @@ class BundleSource:
 
         resources: list[Resource] = []
         client = quote(facts.docker_engine.client or "docker")
-        for image in self.bundle.manifest.images if needs.runs_images else ():
+        images = self.bundle.manifest.images if needs.runs_images else ()
+        for image in images:
             inspect = f"{client} image inspect --format {quote(LAYERS)} {quote(image.name)}"
             file = f"{SOURCE}/{_get_file_name(image.file)}"
             resources.append(
@@ -405,7 +411,8 @@ class _Index:
     def __init__(self, bundle: OfflineBundle, system: TargetSystem) -> None:
         with bundle.open(f"{system.folder}/{system.index}") as content:
             self._text = content.read()
-        self._system, self._members = system, bundle.manifest.files
+        self._system = system
+        self._members = bundle.manifest.files
 
     @cached_property
     def packed(self) -> str:

@@ -87,13 +87,13 @@ def _find_agents_losing_tasks(context: ClusterReader, lost: Collection[str]) -> 
 
     unreachable = [host for host in context.cluster.hosts if host.name in lost or host.name in context.unreachable]
     stopped = [host for host in agents if host.name in facts and not listing.may_run(facts[host.name], AGENT)]
+    # A refusal that lists apps has excused only those, so it does not excuse everything on its hosts.
     task_ending_refusals = (
         problem for problem in context.accepted.problems if problem.id in END_TASKS and not problem.apps
     )
-    refused_hosts = {name for problem in task_ending_refusals for name in problem.hosts}
-    return refused_hosts | hostnames(
-        [*unreachable, *stopped, *(host for host in context.cluster.hosts if host.name in refused_hosts)]
-    )
+    warned_names = {name for problem in task_ending_refusals for name in problem.hosts}
+    warned = [host for host in context.cluster.hosts if host.name in warned_names]
+    return warned_names | hostnames([*unreachable, *stopped, *warned])
 
 
 def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, without: Collection[str]) -> None:
@@ -106,7 +106,8 @@ def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, w
     if not (hosts and expected):
         return
 
-    began, has_announced_wait = time.monotonic(), False
+    began = time.monotonic()
+    has_announced_wait = False
     pending = dict.fromkeys(expected, Shortfall("Marathon does not answer"))
     while True:
         if current := listing.fetch_listing(context, hosts):
@@ -162,12 +163,12 @@ def _find_shortfall(before: AppState, now: AppState) -> Shortfall | None:
         counts = f"{now.ready_count} of {plural(before.wanted, 'instance')} ready"
         return Shortfall(f"{counts}: {now.cause}" if now.cause else counts)
 
-    served = {(url.port_index, url.host_name) for url in before.urls if url.state == UrlState.SERVED}
-    # An ingress host that did not serve a service port before need not do so now.
-    unserved = {url.url for url in before.urls if url.state != UrlState.SERVED}
+    # A service port has a URL on each ingress host. A host that did not serve that port before need not do so now.
+    served_routes = {(url.port_index, url.host_name) for url in before.urls if url.state == UrlState.SERVED}
+    unserved_urls = {url.url for url in before.urls if url.state != UrlState.SERVED}
     lost_urls: list[AppUrl] = []
     for url in now.urls:
-        was_served = (url.port_index, url.host_name) in served and url.url not in unserved
+        was_served = (url.port_index, url.host_name) in served_routes and url.url not in unserved_urls
         if was_served and url.state != UrlState.SERVED:
             lost_urls.append(url)
     if not lost_urls:

@@ -42,8 +42,13 @@ from mesosctl.tasks.sections.ingress import Ingress
 if TYPE_CHECKING:
     from mesosctl.operations.dependents.uses import Uses
 
-LOST_SECRETS, LOST_NAMES, LOST_URLS = "lost-secrets", "lost-names", "lost-urls"
-LOST_HOST, LOST_OWNER, LOST_AUTHORITY = "lost-host", "lost-owner", "lost-authority"
+# The ids with which the operator accepts each kind of loss: `--accept lost-secrets`.
+LOST_SECRETS = "lost-secrets"
+LOST_NAMES = "lost-names"
+LOST_URLS = "lost-urls"
+LOST_HOST = "lost-host"
+LOST_OWNER = "lost-owner"
+LOST_AUTHORITY = "lost-authority"
 
 _SHOWN = 20
 """How many dependents a message lists by name."""
@@ -130,7 +135,7 @@ def find_withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]
     """
     # `context.limit` has the hosts that are selected for this operation.
     selected_facts = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
-    taken = [
+    withdrawals = [
         *_find_announced_withdrawals(impact.applies or context.cluster, impact),
         *_find_leaving_agents_withdrawal(context.cluster, impact),
         *_find_ca_withdrawal(context.cluster, impact),
@@ -139,24 +144,24 @@ def find_withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]
     # Applying the inventory can take away more, but only in the stages that the operation runs.
     if cluster := impact.applies:
         if impact.includes(CONFIGURE):
-            taken += [
+            withdrawals += [
                 *_find_secrets_withdrawal(cluster, selected_facts),
                 *_find_account_withdrawal(cluster, selected_facts),
                 *_find_former_agents_withdrawal(context, cluster),
             ]
-            taken += _find_relabelled_agents_withdrawal(context, cluster)
+            withdrawals += _find_relabelled_agents_withdrawal(context, cluster)
         if impact.includes(NAMES.stage):
-            taken += _find_names_withdrawal(cluster, selected_facts)
+            withdrawals += _find_names_withdrawal(cluster, selected_facts)
         if impact.includes(INGRESS.stage):
-            taken += _find_ingress_withdrawal(cluster, selected_facts)
+            withdrawals += _find_ingress_withdrawal(cluster, selected_facts)
 
-    return taken
+    return withdrawals
 
 
-def find_losses(taken: Sequence[Withdrawal], listing: Listing) -> list[Loss]:
+def find_losses(withdrawals: Sequence[Withdrawal], listing: Listing) -> list[Loss]:
     """Return a `Loss` for each withdrawal that affects at least one app, pod or job of the listing."""
-    dependents = list(_list_dependents(listing)) if taken else []
-    candidates = (Loss(withdrawal, list(filter(withdrawal.concerns, dependents))) for withdrawal in taken)
+    dependents = list(_list_dependents(listing)) if withdrawals else []
+    candidates = (Loss(withdrawal, list(filter(withdrawal.concerns, dependents))) for withdrawal in withdrawals)
     return [loss for loss in candidates if loss.dependents]
 
 
@@ -171,10 +176,14 @@ def _list_dependents(listing: Listing) -> Iterator[Dependent]:
         yield Dependent(job["id"], f"job {job['id']}", job["run"])
 
 
-def _find_secrets_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+def _find_secrets_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal if Marathon supports secrets now, and will not with this cluster's settings."""
-    has_secrets = any(facts.mesos.marathon and "secret_keys" in facts.mesos.marathon.flags for facts in hosts)
-    if has_secrets and "secret_keys" not in {**secret_keys.build_flags(cluster), **cluster.marathon.flags}:
+    has_secrets = any(facts.mesos.marathon and "secret_keys" in facts.mesos.marathon.flags for facts in host_facts)
+    if not has_secrets:
+        return
+
+    future_flags = {**secret_keys.build_flags(cluster), **cluster.marathon.flags}
+    if "secret_keys" not in future_flags:
         yield Withdrawal(
             id=LOST_SECRETS,
             what="secrets will be turned off, so these cannot start new tasks",
@@ -196,21 +205,23 @@ class _Accounts(NamedTuple):
         return cls(flags.get("task_user") or flags.get("mesos_user") or "root", "group_users" in flags)
 
 
-def _find_account_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+def _find_account_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal if tasks without a `user` will run as another account than now.
 
     This affects the tasks that write to a directory of their host. An agent gives a persistent volume to the new
     account, but never changes the owner of a host directory.
     """
     new = _Accounts.from_flags({**task_user.marathon_flags(cluster, bundled=True), **cluster.marathon.flags})
-    present = {_Accounts.from_flags(facts.mesos.marathon.flags) for facts in hosts if facts.mesos.marathon}
-    if new.shared == "root" or not present - {new}:
+    present = {_Accounts.from_flags(facts.mesos.marathon.flags) for facts in host_facts if facts.mesos.marathon}
+    is_unchanged = all(accounts == new for accounts in present)
+    if new.shared == "root" or is_unchanged:
         return
     only_groups_change = all(accounts.shared == new.shared for accounts in present)
 
     def concerns(dependent: Dependent) -> bool:
         # The id of an app or a pod is a path. In the id of a job, dots separate the groups.
-        is_in_group = "/" in dependent.id[1:] if dependent.id.startswith("/") else "." in dependent.id
+        separator = "/" if dependent.id.startswith("/") else "."
+        is_in_group = separator in dependent.id.removeprefix("/")
         return (is_in_group or not only_groups_change) and _writes_to_host_as_default_user(dependent.definition)
 
     yield Withdrawal(
@@ -244,8 +255,10 @@ def _find_leaving_agents_withdrawal(cluster: Cluster, impact: Impact) -> Iterato
 
 def _find_former_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
     """Yield a withdrawal for the selected hosts that run an agent, but lack that role in the inventory."""
-    surveyed = (host for host in context.limit.hosts if host.name in context.facts)
-    if former := [host for host in surveyed if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)]:
+    hosts_with_facts = (host for host in context.limit.hosts if host.name in context.facts)
+    if former := [
+        host for host in hosts_with_facts if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)
+    ]:
         yield _make_agents_withdrawal(cluster, former)
 
 
@@ -258,16 +271,15 @@ def _find_relabelled_agents_withdrawal(context: ClusterReader, cluster: Cluster)
     for host in context.limit.hosts:
         present = context.facts[host.name].mesos.agent if host.name in context.facts else None
         if present and present.started and host.has(Role.AGENT):
-            before, after = (
-                _describe_for_constraints(present.flags),
-                _describe_for_constraints(agent_flags(cluster, host)),
-            )
+            before = _describe_for_constraints(present.flags)
+            after = _describe_for_constraints(agent_flags(cluster, host))
             if before != after:
                 changed[host.name] = before, after
     if not changed:
         return
 
-    from mesosctl.clients.master import parse_agent  # most runs ask no API
+    # These imports are local, because most operations do not need the API clients.
+    from mesosctl.clients.master import parse_agent
     from mesosctl.clients.placement import matches
 
     agents = [(parse_agent(before), parse_agent(after)) for before, after in changed.values()]
@@ -304,7 +316,8 @@ def _make_agents_withdrawal(cluster: Cluster, hosts: Sequence[Host]) -> Withdraw
     staying = [agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT) if host.name not in names]
 
     def is_pinned(dependent: Dependent) -> bool:
-        from mesosctl.clients.placement import allowed_hostnames, constraints_on_hostname  # most runs ask no API
+        # This import is local, because most operations do not need the API clients.
+        from mesosctl.clients.placement import allowed_hostnames, constraints_on_hostname
 
         definition = dependent.definition
         if not any(constraints_on_hostname(definition)):
@@ -319,19 +332,19 @@ def _make_agents_withdrawal(cluster: Cluster, hosts: Sequence[Host]) -> Withdraw
     )
 
 
-def _find_names_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+def _find_names_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal if a host serves DNS names and VIPs now, and no host will afterwards."""
-    if any(NAMES.service in facts.enabled for facts in hosts) and not cluster.with_role(Role.NAMES):
+    if any(NAMES.service in facts.enabled for facts in host_facts) and not cluster.with_role(Role.NAMES):
         yield _NO_NAMES
 
 
-def _find_ingress_withdrawal(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+def _find_ingress_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal for the URLs that the ingress may stop serving, if a selected host runs it now.
 
     All URLs are lost if no host keeps the role. Otherwise, only the URLs outside the configured groups and ports are
     lost.
     """
-    if not any(INGRESS.service in facts.enabled for facts in hosts):
+    if not any(INGRESS.service in facts.enabled for facts in host_facts):
         return
     if not cluster.with_role(Role.INGRESS):
         yield _NO_INGRESS

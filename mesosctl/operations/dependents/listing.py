@@ -60,9 +60,11 @@ def select_marathon_hosts(context: ClusterReader, *, without: Collection[str]) -
     """Return the reachable Marathon hosts that are not in `without`, first those on which Marathon was running."""
     excluded = {*without, *context.unreachable}
     hosts = [host for host in context.cluster.with_role(Role.MARATHON) if host.name not in excluded]
-    return sorted(
-        hosts, key=lambda host: not (host.name in context.facts and may_run(context.facts[host.name], MARATHON))
-    )
+
+    def may_run_marathon(host: Host) -> bool:
+        return host.name in context.facts and may_run(context.facts[host.name], MARATHON)
+
+    return sorted(hosts, key=lambda host: not may_run_marathon(host))
 
 
 def fetch_from_running(context: ClusterReader, *, without: Collection[str], with_jobs: bool = False) -> Listing | None:

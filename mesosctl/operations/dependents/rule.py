@@ -90,7 +90,8 @@ class Dependents:
         if not earlier or not (earlier.apps or earlier.pods):
             return
 
-        from mesosctl.operations.dependents import after  # a run without changes does not import Marathon's model
+        # This import is local, so that an operation without changes does not load Marathon's model.
+        from mesosctl.operations.dependents import after
 
         expected = after.select_working_apps(
             context, earlier, named={*self._named, *self.impact.interrupted}, lost=self.lost

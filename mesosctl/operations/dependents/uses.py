@@ -38,8 +38,14 @@ class Uses:
 
     def has_host_name_in(self, domains: Collection[str]) -> bool:
         """Whether one of its host names on the ingress is among `domains`, which may have wildcards."""
-        names = (name for route in self._list_routes() for name in route.hosts)
-        return self._spec is None or any(name in domains or f"*.{name.partition('.')[2]}" in domains for name in names)
+        if self._spec is None:
+            return True
+        for route in self._list_routes():
+            for name in route.hosts:
+                _, _, parent_domain = name.partition(".")
+                if name in domains or f"*.{parent_domain}" in domains:
+                    return True
+        return False
 
     def would_lose_url(self, settings: Ingress, served: Iterable[AppUrl]) -> bool:
         """Whether an ingress with these settings would stop serving one of the URLs in `served`.
