@@ -35,8 +35,8 @@ class Dialer:
     ) -> Link:
         """Connect to the sender of `message`, and return the link. Raises OSError with advice for the user.
 
-        `process` is the libprocess id to send from, by default the one that received the message. `hostname` is the
-        sender's host name, for checking its certificate. `ended` is called once, when either side has ended the
+        `process` is the libprocess id to send from, by default the id that the message was addressed to. `hostname` is
+        the sender's host name, for checking its certificate. `ended` is called once, when either side has ended the
         connection.
         """
         own_address = f"{process or message.receiver}@{self._advertised or format_host_and_port(*message.reached)}"

@@ -1,8 +1,9 @@
 """Reads the libprocess messages that libmesos' drivers send to the HTTP port of a master or an agent.
 
 These messages are HTTP requests, but an ordinary HTTP server would lose some: a sender does not wait for responses, and
-may close the connection right after its last message. So `FirstLine` looks at the start of each connection. If it is a
-message, an `Inbox` reads the connection to its end. Otherwise the HTTP server gets it.
+may close the connection right after its last message. So `FirstLine` looks at the first line of each connection. If
+that line begins a libprocess message, an `Inbox` reads the connection to its end. Otherwise the HTTP server gets the
+connection.
 """
 
 from __future__ import annotations
@@ -53,17 +54,22 @@ class Incoming(msgspec.Struct, frozen=True):
 
 
 Receive = Callable[[Incoming], Awaitable[bool | None]]
-"""A function that handles a message, and returns True if its sender is authenticated. The messages of one connection
-are handled in order.
+"""A function that handles a message, and returns True if its sender is authenticated.
+
+The messages of one connection are handled in order.
 """
 
 
 class Admission(Protocol):
-    """The part of `http.connections.Connections` that admits a connection and lifts its limits."""
+    """The server's access control for connections, which `http.connections.Connections` implements."""
 
-    def admits(self, transport: asyncio.BaseTransport | None, *, is_executor: bool) -> bool: ...
+    def admits(self, transport: asyncio.BaseTransport | None, *, is_executor: bool) -> bool:
+        """Check whether the client may use this server at all."""
+        ...
 
-    def trust(self, transport: asyncio.BaseTransport | None) -> None: ...
+    def trust(self, transport: asyncio.BaseTransport | None) -> None:
+        """Lift the limits for unauthenticated connections from a connection."""
+        ...
 
 
 class MessageError(ValueError):
@@ -110,7 +116,11 @@ class Inbox(asyncio.Protocol):
     """
 
     def __init__(self, receive: Receive, trust: Callable[[], None] = lambda: None) -> None:
-        """Create the protocol. `trust` is called to lift the limits for unauthenticated connections from this one."""
+        """Create the protocol.
+
+        `trust` is called when the sender has authenticated. It lifts the server's limits on unauthenticated
+        connections.
+        """
         self._trust = trust
         self._receive = receive
         self._buffer = bytearray()

@@ -1,6 +1,6 @@
 """The outgoing connection over which a master or an agent sends libprocess messages to a libmesos driver.
 
-Messages travel in one direction only. Those from the driver arrive on another connection (see `inbox`).
+Messages travel in one direction only. The driver's own messages arrive on another connection (see `inbox`).
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class Link(asyncio.Protocol):
         self.send_encoded(full_name(message), encode(message, MediaType.PROTOBUF))
 
     def send_encoded(self, name: str, body: bytes) -> None:
-        """Send a message that is already encoded. A peer that has stopped reading is disconnected instead."""
+        """Send a message that is already encoded. If the peer has stopped reading, disconnect it instead."""
         transport = self._transport
         if transport is None or transport.is_closing():
             return
@@ -117,5 +117,6 @@ def encode_request(receiver: str, sender: str, name: str, body: bytes) -> bytes:
     ]
     if not body:
         return "\r\n".join([*lines, "", ""]).encode()
+    # As libprocess does, send the body as one HTTP chunk, followed by the empty chunk that ends it.
     lines += ["Transfer-Encoding: chunked", "", f"{len(body):x}", ""]
     return b"".join(("\r\n".join(lines).encode(), body, b"\r\n0\r\n\r\n"))

@@ -1,8 +1,8 @@
 """The protobuf messages that libmesos' scheduler and executor drivers exchange with masters and agents.
 
-Only those that Mesos' HTTP APIs do not have are defined here. The number in each annotation is the protobuf field
-number. Field numbers and class names must match those of libmesos, because a message's class name is its type on the
-wire.
+Only the messages that Mesos' HTTP APIs do not have are defined here. The number in each annotation is the protobuf
+field number. Field numbers and class names must match those of libmesos, because a message's class name is its type on
+the wire. A `pid` is a libprocess address, `id@ip:port`.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
 from mesosctl.runtime.protocol.wire import Int32, WireMessage
 
 CALL = "mesos.scheduler.Call"
+"""The type name under which a scheduler's `Call` is sent."""
 INTERNAL = "mesos.internal."
-"""The prefix of a message's type name on the wire."""
+"""The prefix of the type names of the messages in this module."""
 
 
 def full_name(message: WireMessage) -> str:
@@ -76,7 +77,7 @@ class RescindResourceOfferMessage(WireMessage):
 class StatusUpdateMessage(WireMessage):
     update: Annotated[StatusUpdateContent, 1]
     pid: Annotated[str | None, 2] = None
-    """Not set if the update needs no acknowledgement."""
+    """The address for the acknowledgement. Not set if the update needs none."""
 
 
 class ExecutorToFrameworkMessage(WireMessage):
@@ -115,7 +116,7 @@ class DeactivateFrameworkMessage(WireMessage):
 
 
 class AuthenticateMessage(WireMessage):
-    """Begins the authentication of a scheduler. On success, the scheduler at `pid` has the principal."""
+    """Begins the authentication of a scheduler. On success, the scheduler at `pid` counts as authenticated."""
 
     pid: Annotated[str, 1]
 

@@ -51,7 +51,7 @@ def next_time(schedule: JobSchedule, after: float) -> float:
 
 
 def times_until(schedule: JobSchedule, until: float) -> Iterator[float]:
-    """Yield the scheduled times up to and including `until`, going backwards."""
+    """Yield the scheduled times up to and including `until`, beginning with the latest."""
     return (at for at in _iterate_times(schedule, math.floor(until) + 1, reverse=True) if at <= until)
 
 
@@ -68,6 +68,7 @@ def find_warnings(schedule: JobSchedule, now: float, path: str) -> Iterator[Viol
 
     Each warning lists the next few runs.
     """
+    # Each ambiguity is paired with the field of the schedule that it is about.
     readings = [("cron", reading) for reading in find_ambiguities(schedule.cron)]
     if reading := find_zone_ambiguity(schedule.timezone):
         readings.append(("timezone", reading))
@@ -129,9 +130,9 @@ def _iterate_times(schedule: JobSchedule, start: float, *, reverse: bool) -> Ite
 
 @cache
 def _load_zone_names() -> frozenset[str]:
-    """Return the names of the time zones in the package tzdata.
+    """Return the names of the time zones in the Python package tzdata.
 
-    Every Marathon has those, even on a host without a time zone database.
+    These zones are available to every Marathon, even on a host without a time zone database.
     """
     import tzdata
 

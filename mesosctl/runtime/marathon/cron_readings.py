@@ -1,8 +1,8 @@
 """Recognizes cron schedules that are valid, but that other schedulers or many people understand differently.
 
-`cron` turns the results into warnings for the author of a job. The meaning of such a schedule cannot be changed,
-because stored jobs rely on it. Each check returns a `ScheduleReading`, or None if the schedule is unambiguous in that
-respect.
+The module `cron` turns the results into warnings for the author of a job. They are only warnings, and the schedule
+keeps its meaning, because stored jobs rely on that. Each check returns a `ScheduleReading`, or None if the schedule is
+unambiguous in that respect. Metronome is the job scheduler of DC/OS, whose job definitions this Marathon accepts.
 """
 
 from __future__ import annotations
@@ -12,7 +12,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 _WEEKS = {"1-7": 1, "8-14": 2, "15-21": 3, "22-28": 4}
-"""Maps the days of each week of a month to that week's number, as in `MON#2` for the second Monday."""
+"""Maps the days of each week of a month to that week's number.
+
+For example, day `8-14` together with `MON` can be written `MON#2`, the second Monday.
+"""
 
 
 class ScheduleReading(NamedTuple):
@@ -39,6 +42,7 @@ def find_ambiguities(cron: str) -> Iterator[ScheduleReading]:
     """Yield an explanation for each ambiguity in a valid cron line."""
     fields = cron.split()
     line = _CronLine(*fields[: len(_CronLine._fields)])
+    # The line has a sixth field.
     if len(fields) > len(line):
         yield _explain_six_fields(line, with_seconds=_CronLine(*fields[1:]))
         # If the first field was meant as seconds, all others are shifted, so checking them would mislead.
@@ -73,7 +77,7 @@ def _explain_six_fields(line: _CronLine, with_seconds: _CronLine) -> ScheduleRea
 
 def _check_both_day_fields(line: _CronLine) -> ScheduleReading | None:
     """Explain a line that restricts both the day of the month and the weekday, so that either one is enough."""
-    # If either field begins with `*`, both must match, here as in Metronome.
+    # If either field begins with `*`, a date must match both fields, both here and in Metronome.
     if line.day.startswith("*") or line.weekday.startswith("*"):
         return None
 

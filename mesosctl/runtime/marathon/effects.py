@@ -1,7 +1,8 @@
 """Performs the I/O that Marathon's core asks for: calls to the Mesos master, writes to the store, events and probes.
 
-The core is synchronous and does no I/O itself. It calls the interface `core.effects.MarathonEffects`, which documents
-the methods, and `Effects` implements that. A "probe" is one attempt of a health, readiness or port check.
+The core is the part of Marathon that makes the decisions. It is synchronous and does no I/O itself. It calls the
+interface `core.effects.MarathonEffects`, which documents the methods, and `Effects` implements that interface. A
+"probe" is one attempt of a health, readiness or port check.
 """
 
 from __future__ import annotations
@@ -68,8 +69,9 @@ class Effects:
 
     def kill(self, task_id: str, agent_id: str | None, policy: KillPolicy | None) -> None:
         agent = None if agent_id is None else AgentID(agent_id)
-        # Send the kill only after all earlier writes have been stored. If it overtook the stored decision and this
-        # leader died, the next leader would count the task as serving, and stop others in its place.
+        # The write is empty, and only delays the kill until all earlier writes have been stored, including the decision
+        # to kill. If the kill overtook that decision and this leader died, the next leader would count the task as
+        # serving, and stop other tasks in its place.
         self._writer.write({}, lambda: self._calls.put_nowait(self._scheduler.kill(TaskID(task_id), agent, policy)))
 
     def revive(self) -> None:

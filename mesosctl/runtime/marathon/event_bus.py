@@ -1,9 +1,10 @@
 """Marathon's event bus, which delivers events as JSON to the clients of `/v2/events` and to HTTP callbacks.
 
-Each subscriber has its own queue, so a slow one delays nobody, and is disconnected if it falls too far behind.
+Each subscriber has its own queue. So a slow subscriber delays nobody, and is disconnected if it falls too far behind.
 
 An event about a deployment contains its plan, with the whole tree of groups and apps before and after the change.
-Encoding those trees is expensive, so the bus keeps the JSON of the previous ones, and encodes only what has changed.
+Encoding those trees is expensive, so the bus keeps the JSON of the previous plan's trees, and encodes only what has
+changed. A "spec" is an app or a pod.
 """
 
 from __future__ import annotations
@@ -56,9 +57,9 @@ class EncodedGroup(NamedTuple):
 class Subscription:
     """The queue of events for one subscriber.
 
-    `kinds` are the event types that it wants, or empty for all. With `light`, the trees are left out of deployment
-    plans. `cut_off` is called when the subscriber is too far behind. It then still gets the events that are already
-    queued, but no later ones.
+    `kinds` are the event types that it wants, or empty for all. With `light`, the trees are omitted from deployment
+    plans. `cut_off` is called when the subscriber is too far behind. The subscriber then still gets the events that are
+    already queued, but no later ones.
     """
 
     def __init__(self, kinds: frozenset[str], light: bool, cut_off: Callable[[], None]) -> None:
@@ -132,9 +133,10 @@ class Bus:
         return subscription
 
     async def prepare(self, root: Group) -> None:
-        """Encode the apps and pods of a tree in advance, for the next event that has it in its plan.
+        """Encode the apps and pods of a tree in advance, for the next event whose plan contains that tree.
 
-        Thousands of apps take a long time, so this lets other tasks run in between, which `publish` cannot do.
+        Encoding thousands of apps takes a long time. This method lets other tasks run in between, which `publish`
+        cannot do.
         """
         specs = tuple(collect_run_specs(root).values())
         encoded_specs = await map_in_turns(_encode_spec, specs)
@@ -154,6 +156,7 @@ class Bus:
 
         trees: tuple[EncodedGroup, ...] = ()
         for name in _TREES:
+            # The second tree can also reuse the JSON of the first.
             trees += (_encode_group(plan[name], trees + self._trees, self._prepared),)
         self._trees, self._prepared = trees, {}
         return plan | {name: tree.json for name, tree in zip(_TREES, trees, strict=True)}
@@ -162,7 +165,8 @@ class Bus:
 def _encode_group(group: Group, known: Sequence[EncodedGroup], prepared: EncodedSpecs) -> EncodedGroup:
     """Encode a group and everything in it, reusing earlier JSON for the objects that have not changed.
 
-    `known` are earlier encodings of the group with the same id, and `prepared` has further apps and pods.
+    `known` has earlier encodings of the group with the same id. `prepared` has apps and pods that were encoded in
+    advance. Groups, apps and pods are immutable, so the same object has the same JSON.
     """
     for earlier in known:
         if earlier.group is group:

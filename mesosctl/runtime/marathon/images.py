@@ -1,7 +1,8 @@
 """Tells agents which of their Docker images Marathon still needs, so that they do not delete those.
 
-An agent sends a list of images in a framework message (see `runtime.needed_images`). An image is needed if an app, a
-pod or a job uses it now, or if an app or a pod used it before its last change of images.
+An agent asks by sending a list of images in a framework message (see `runtime.needed_images`). An image is needed if an
+app, a pod or a job uses it now, or if an app or a pod used it before its last change of images. A "spec" is the
+definition of an app or a pod, and the "archive" keeps the earlier versions of the specs.
 """
 
 from __future__ import annotations
@@ -27,9 +28,9 @@ class NeededImages:
         """For each app or pod id: its definition at the last question, and its current and previous images."""
 
     async def answer(self, data: bytes) -> bytes | None:
-        """Return the encoded list of those images in an agent's question that are needed.
+        """Take an agent's encoded list of images, and return an encoded list of those that are needed.
 
-        Returns None if the question is malformed.
+        Returns None if the agent's list is malformed.
         """
         question = needed_images.decode_image_list(data)
         if question is None:
@@ -37,6 +38,7 @@ class NeededImages:
 
         known = {}
         for id, spec in collect_run_specs(self._marathon.root).items():
+            # The cached images are valid as long as the definition is the same object.
             if id in self._known and self._known[id][0] is spec:
                 known[id] = self._known[id]
             else:
@@ -46,12 +48,14 @@ class NeededImages:
         self._known = known
 
         needed = {image for _, images in known.values() for image in images}
+        # Each job is defined as an app.
         needed.update(*map(_list_images, self._marathon.jobs.apps))
         # A deployment may still run older versions, and returns to them if it is cancelled.
         for progress in self._marathon.deployments:
             for id in progress.deployment.affected:
                 needed.update(*(_list_images(instance.app) for instance in self._marathon.instances(id)))
 
+        # `question.question` identifies the question, so that the agent can match the answer to it.
         return msgspec.json.encode(needed_images.ImageList(question.question, question.images & needed))
 
     def _find_previous_images(self, spec: RunSpec) -> frozenset[str]:
@@ -64,6 +68,7 @@ class NeededImages:
         return next((images for images in earlier if images != current), frozenset())
 
     def _load_versions(self, spec: RunSpec) -> Iterator[RunSpec | None]:
+        """Yield the stored versions of an app or pod, newest first. A version that cannot be loaded is None."""
         archive = self._archive
         if isinstance(spec, Pod):
             return (archive.pod_at(spec.id, version) for version in archive.pod_versions(spec.id))

@@ -26,6 +26,7 @@ from cryptography.x509 import Certificate, load_der_x509_certificate
 
 _MAGIC = 0xFEEDFEED
 _KEY, _TRUSTED = 1, 2
+"""The kinds of entries in a JKS file."""
 _DIGEST_BYTES = 20
 _WHITENER = b"Mighty Aphrodite"
 """The fixed text that goes into a JKS file's digest."""
@@ -35,10 +36,11 @@ _SEQUENCE, _OCTETS = 0x30, 0x04
 
 @dataclass(frozen=True)
 class Keystore:
-    """The content of a keystore: a private key, its certificate followed by its issuers', and trusted certificates."""
+    """The content of a keystore."""
 
     key: PrivateKeyTypes | None
     chain: tuple[Certificate, ...]
+    """The key's certificate, followed by the certificates of its issuers."""
     trusted: tuple[Certificate, ...] = ()
 
 
@@ -121,8 +123,8 @@ def _decrypt_key(encrypted: bytes, password: bytes) -> PrivateKeyTypes:
     """Decrypt the private key of a JKS entry, given as a DER EncryptedPrivateKeyInfo.
 
     Its data are a salt, the encrypted key, and the SHA-1 digest of the password and the plain key. The key is XORed
-    with a stream of SHA-1 digests. The first is that of the password and the salt, and each further one that of the
-    password and the previous digest.
+    with a stream of SHA-1 digests. The first digest is computed from the password and the salt, and each further digest
+    from the password and the previous digest.
     """
     _, secret = _split_der_elements(_read_der_content(encrypted, _SEQUENCE))
     data = _read_der_content(secret, _OCTETS)
@@ -156,6 +158,7 @@ def _split_der_elements(value: bytes) -> Iterator[bytes]:
 
 def _locate_der_content(element: bytes) -> tuple[int, int]:
     """Return the offset and the length of a DER element's content."""
+    # After the tag comes the length. From 0x80 on, that byte only says in how many further bytes the length follows.
     first = element[1]
     if first < 0x80:
         return 2, first

@@ -1,8 +1,8 @@
 """Answers the HTTP-01 challenges with which an ACME server verifies that the ingress controls a host name.
 
-HAProxy forwards these requests to a Unix socket in its chroot, where `ChallengeServer` listens. DNS may send the ACME
-server to any ingress host, not only to the one that placed the order. A host that does not know the challenge's token
-therefore asks the other ingress hosts.
+The ingress is an HAProxy on one or more hosts. HAProxy forwards these requests to a Unix socket in its chroot, where
+`ChallengeServer` listens. DNS may send the ACME server to any ingress host, not only to the one that placed the order.
+A host that does not know the challenge's token therefore asks the other ingress hosts, its "peers".
 """
 
 from __future__ import annotations
@@ -68,7 +68,8 @@ class ChallengeServer:
 def _keep_if_valid(answer: bytes, token: str) -> bytes:
     """Return `answer` if it is a key authorization for `token`, and empty bytes otherwise.
 
-    This makes sure that no other data can leave the host through a challenge.
+    A key authorization is the token, a dot, and the 43 characters of the account key's thumbprint. The check makes sure
+    that no other data can leave the host through a challenge.
     """
     return answer if re.fullmatch(rb"%s\.[\w-]{43}" % token.encode(), answer) else b""
 
@@ -76,12 +77,13 @@ def _keep_if_valid(answer: bytes, token: str) -> bytes:
 async def _ask_peers(peers: tuple[str, ...], name: str, token: str) -> bytes:
     """Return the first valid answer that another ingress host has for a challenge, or empty bytes.
 
-    All peers are asked at once, so that one that is down causes no delay.
+    All peers are asked at once, so that a peer that is down causes no delay.
     """
 
     async def ask(peer: str) -> bytes:
         with contextlib.suppress(aiohttp.ClientError, OSError):
             async with session.get(f"{peer}{CHALLENGE_PATH}{token}?{_FROM_PEER}", allow_redirects=False) as response:
+                # A valid answer is short, so a response of unknown or large size is not read.
                 if response.status == 200 and 0 < (response.content_length or 0) < 512:
                     return _keep_if_valid(await response.read(), token)
         return b""

@@ -1,8 +1,8 @@
 """Orders a TLS certificate from an ACME server by running `dehydrated`, the ACME client installed on the host.
 
-dehydrated is a shell script, so it is given as little as possible. It runs as HAProxy's user in a temporary folder, and
-reads nothing from `/etc/dehydrated`. It gets the host name only inside a signing request, and never sees the
-certificate's private key.
+dehydrated is a shell script, so it is given as few rights and secrets as possible. It runs as HAProxy's user in a
+temporary folder, and reads nothing from `/etc/dehydrated`. It gets the host name only inside a signing request, and
+never sees the certificate's private key.
 """
 
 from __future__ import annotations
@@ -30,15 +30,19 @@ _LONGEST_REASON = 400
 _VALIDATION_ERRORS = ("connection", "dns", "incorrectResponse", "tls", "unauthorized")
 _LINK = re.compile(r"https://\S{1,2000}")
 _TEMPORARY_FILES = "/tmp"
-"""The parent of the temporary folders. HAProxy's user must be able to enter every folder on the way, because the Rust
-version of `mktemp` makes paths absolute.
+"""The parent of the temporary folders.
+
+HAProxy's user must be able to enter every folder on the way to them. dehydrated calls `mktemp`, and the Rust version of
+that program uses absolute paths.
 """
 _QUIET_OPENSSL = """\
 quiet_openssl() { if [[ "$1 ${2-}" == "req -verify" ]]; then openssl "$@" >/dev/null; else openssl "$@"; fi; }
 OPENSSL=quiet_openssl
 """
-"""A workaround for dehydrated's configuration. From 3.2 on, OpenSSL prints the result of verifying a request, and
-dehydrated before 0.7.2 mistakes those words for host names.
+"""Lines for dehydrated's configuration that silence `openssl req -verify`.
+
+From 3.2 on, OpenSSL prints the result of verifying a request, and dehydrated before 0.7.2 mistakes those words for host
+names.
 """
 
 
@@ -55,9 +59,10 @@ class OrderError(Exception):
 
 
 def _shorten_reason(reason: str) -> str:
-    """Cut a message to about `_LONGEST_REASON` characters, but keep the first link that would be cut.
+    """Cut a message to about `_MAX_REASON_CHARACTERS`, but keep the first link that would be cut off.
 
-    Let's Encrypt resumes orders for a paused name only after somebody has followed the link in its message.
+    The link matters because Let's Encrypt pauses a name that keeps failing, and resumes its orders only after somebody
+    has followed the link in the error message.
     """
     for link in _LINK.finditer(reason):
         if link.end() > _LONGEST_REASON:
@@ -116,6 +121,7 @@ class Dehydrated:
             # HAProxy's user owns the folder, so do not follow a link or block on a FIFO that it has put there.
             flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
             with open(os.open(self._folders[name] / token, flags), "rb") as file:
+                # `read` returns None if a FIFO has no data.
                 return file.read(512) or b""
         return b""
 
@@ -160,7 +166,7 @@ def _render_configuration(acme: AcmeSettings, folder: Path) -> str:
 async def _run_dehydrated(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *arguments: str) -> str:
     """Run dehydrated as `user` with these arguments, and return its standard output.
 
-    A run that fails because of a rejected nonce is repeated (see `may_repeat`). One that takes too long is killed.
+    A run that fails because of a rejected nonce is repeated (see `may_repeat`). A run that takes too long is killed.
     Raises OrderError or OSError.
     """
     failed_runs: list[str] = []
@@ -200,7 +206,7 @@ def may_repeat(failed_runs: Sequence[str]) -> bool:
     """Check whether to run dehydrated again at once, given the error output of each failed run so far.
 
     An ACME server may reject any nonce and expects the client to try again, but dehydrated gives up. A run that got as
-    far as requesting the certificate may have counted against the rate limit, so only one such run is repeated.
+    far as requesting the certificate may have counted against the rate limit, so the second such run is the last.
     """
     late_failures = sum("Requesting certificate..." in messages for messages in failed_runs)
     return "acme:error:badNonce" in failed_runs[-1] and len(failed_runs) < _MAX_RUNS and late_failures < 2

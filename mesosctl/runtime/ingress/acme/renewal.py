@@ -1,4 +1,4 @@
-"""Decides when the ingress orders and renews the ACME certificates of its host names.
+"""Decides when the ingress (HAProxy) orders and renews the ACME certificates of its host names.
 
 A certificate is renewed when a third of its lifetime is left, and a failed order is retried with a growing delay. Each
 host name has a record on disk with its certificate and its failed attempts, so a restart causes no new orders.
@@ -28,6 +28,7 @@ log = logging.getLogger(__name__)
 MINUTE, HOUR, DAY = 60, 3600, 86400
 _PARALLEL_ORDERS = 4
 _LONGEST_WAIT = 7 * DAY
+"""The longest wait before a retry. It is also how long the record of a name that is no longer served is kept."""
 _LONGEST_REPORTED = 400
 _replace = msgspec.structs.replace
 
@@ -45,11 +46,15 @@ class CertificateRecord(msgspec.Struct, frozen=True):
     attempts: int = 0
     """The number of attempts since the last success."""
     attempted_with: str = ""
-    """A digest of the ACME settings of the last attempt. New settings may fix a failure, so they end the wait."""
+    """A digest of the ACME settings of the last attempt.
+
+    Other settings may fix a failure, so the order is retried at once if the digest differs.
+    """
     retry_at: float = 0
     failure: str = ""
     """The `kind` of the last OrderError."""
     reason: str = ""
+    """The message of the last OrderError."""
 
 
 def backoff(attempts: int) -> int:
@@ -95,8 +100,8 @@ class CertificateRenewal:
     def select(self, hosts: Iterable[str], acme: AcmeSettings | None) -> dict[str, str]:
         """Remember which of the served host names need an ACME certificate, and return their chains by name.
 
-        A name needs one if the settings allow it, and none of the user's own certificates covers it. Names that have no
-        certificate yet are missing from the result.
+        A name needs an ACME certificate if the settings allow ordering one, and none of the user's own certificates
+        covers the name. Names that have no certificate yet are missing from the result.
         """
         chains = (Path(path).read_text() for path in (acme.own_certificates if acme else ()))
         covered = {name for chain in chains for name in pem.read_host_names(chain)}
@@ -107,8 +112,8 @@ class CertificateRenewal:
     def start_orders(self, settings: IngressSettings) -> None:
         """Start the orders that are due, a few at a time, and delete the records that are no longer needed.
 
-        Names that keep failing come last. HAProxy must already be forwarding challenges. If `work_dir` has changed, the
-        records are moved there first, and OSError is raised if that fails.
+        Names that keep failing come last. HAProxy must already be forwarding challenges. If the settings have a new
+        `acme_dir`, the records are moved there first, and OSError is raised if that fails.
         """
         if self._folder != settings.acme_dir and self._folder.exists():
             shutil.copytree(self._folder, settings.acme_dir, dirs_exist_ok=True)
@@ -120,6 +125,7 @@ class CertificateRenewal:
         self._orders = {name: task for name, task in self._orders.items() if not task.done()}
         now, digest = self._clock(), _digest_settings(acme)
         due = [name for name in self._names if name not in self._orders and self._is_due(name, acme, digest, now)]
+        # Fewest failed attempts first. Among equals, renewals come before names that have no certificate yet.
         due.sort(key=lambda name: (self._get_record(name).attempts, not self._get_record(name).chain))
         for name in due[: _PARALLEL_ORDERS - len(self._orders)]:
             self._orders[name] = start_one_off(self._obtain_certificate(name, settings, acme))
@@ -134,6 +140,7 @@ class CertificateRenewal:
 
     def retry_now(self) -> None:
         """End the wait of all failed orders, so that they are tried again at once."""
+        # No settings have an empty digest, so `_is_due` takes them for changed.
         self._records = {name: _replace(record, attempted_with="") for name, record in self._records.items()}
         self._changed.set()
 
@@ -168,12 +175,12 @@ class CertificateRenewal:
         """Check whether a certificate should be ordered now. `digest` identifies the current ACME settings."""
         record = self._get_record(name)
         if record.directory == acme.directory and now < record.renew_at:
-            # The certificate is good, so the failed attempts were made at another server, which the settings no longer
-            # name.
+            # The certificate is from the configured server and is not due. Any failed attempts were therefore made at
+            # another server, which the settings no longer list, and can be forgotten.
             if record.attempts:
                 self._records[name] = _replace(record, attempts=0, retry_at=0, failure="", reason="")
             return False
-        # A longer wait can only mean that the clock was set back.
+        # A remaining wait of more than the maximum can only mean that the clock was set back, so it is ignored.
         is_waiting = 0 < record.retry_at - now <= _LONGEST_WAIT
         return not is_waiting or record.attempted_with != digest
 
@@ -203,7 +210,7 @@ class CertificateRenewal:
             record = self._record_failure(name, record, OrderError("host", str(error)))
         except Exception as error:
             # Nobody awaits this task, so log the error here. Wait for a day, because a bug will not go away by itself,
-            # and each attempt may use up a certificate.
+            # and each attempt may count against the ACME server's limit on certificates.
             log.exception("the order for %s has ended unexpectedly", name)
             record = self._record_failure(name, record, OrderError("host", f"unexpected error: {error!r}", DAY))
 
