@@ -29,6 +29,7 @@ def parse_pid(text: str) -> Pid:
 
     is_port = port.isascii() and port.isdigit() and 0 < int(port) <= _MAX_PORT
     is_complete = identifier and at and colon and host and is_port
-    if not is_complete or any(character <= " " for character in identifier + host):
+    has_space_or_control = any(character <= " " for character in identifier + host)
+    if not is_complete or has_space_or_control:
         raise ValueError(f"'{text[:200]}' is not an address like scheduler(1)@10.0.0.5:40123")
     return Pid(identifier, host, int(port))

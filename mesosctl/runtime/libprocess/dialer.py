@@ -39,7 +39,11 @@ class Dialer:
         the sender's host name, for checking its certificate. `ended` is called once, when either side has ended the
         connection.
         """
-        own_address = f"{process or message.receiver}@{self._advertised or format_host_and_port(*message.reached)}"
+        # `message.reached` is the local address and port at which the message arrived.
+        own_id = process or message.receiver
+        own_host_and_port = self._advertised or format_host_and_port(*message.reached)
+        own_address = f"{own_id}@{own_host_and_port}"
+
         context, tls_name = None, None
         if message.secure and self._tls:
             context, tls_name = self._tls.context, self._tls.name(hostname)

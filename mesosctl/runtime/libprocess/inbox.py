@@ -137,7 +137,7 @@ class Inbox(asyncio.Protocol):
         self._transport = transport
         self._peer = (transport.get_extra_info("peername") or ("?",))[0]
         self._reached = transport.get_extra_info("sockname")[:2]
-        next(self._parser)
+        next(self._parser)  # Start the generator, which then waits for data.
 
     def data_received(self, data: bytes) -> None:
         """Parse the messages that are now complete, start handling them, and pause reading if too many wait."""
@@ -191,8 +191,9 @@ class Inbox(asyncio.Protocol):
             if "chunked" in headers.get("transfer-encoding", "").lower():
                 body = yield from self._read_chunked_body()
             else:
-                body = yield from self._read_exactly(_parse_size(headers.get("content-length", "0"), 10))
-            self._queue_message(request_line.split(" ")[1], headers, body)
+                body = yield from self._read_exactly(_parse_size(headers.get("content-length", "0"), base=10))
+            path = request_line.split(" ")[1]
+            self._queue_message(path, headers, body)
 
     def _queue_message(self, path: str, headers: dict[str, str], body: bytes) -> None:
         """Check the headers of a parsed request, queue it as a message, and respond with 202. Raises MessageError."""
@@ -231,13 +232,16 @@ class Inbox(asyncio.Protocol):
     def _read_chunked_body(self) -> Generator[None, None, bytes]:
         """Read a body in HTTP's chunked encoding, and return its content."""
         body = bytearray()
-        while size := _parse_size(
-            (yield from self._read_until(b"\r\n", _MAX_LINE_BYTES)).decode("latin-1").partition(";")[0], 16
-        ):
+        while True:
+            size_line = yield from self._read_until(b"\r\n", _MAX_LINE_BYTES)
+            size = _parse_size(size_line.decode("latin-1").partition(";")[0], base=16)
+            if not size:
+                break
             if len(body) + size > MAX_BODY_BYTES:
                 raise _make_too_large_error(len(body) + size)
             body += yield from self._read_exactly(size)
-            yield from self._read_until(b"\r\n", 2)
+            yield from self._read_until(b"\r\n", limit=2)  # the line break after the chunk
+
         while (yield from self._read_until(b"\r\n", _MAX_LINE_BYTES)):
             pass  # trailers
         return bytes(body)

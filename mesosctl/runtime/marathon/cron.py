@@ -69,12 +69,12 @@ def find_warnings(schedule: JobSchedule, now: float, path: str) -> Iterator[Viol
     Each warning lists the next few runs.
     """
     # Each ambiguity is paired with the field of the schedule that it is about.
-    readings = [("cron", reading) for reading in find_ambiguities(schedule.cron)]
-    if reading := find_zone_ambiguity(schedule.timezone):
-        readings.append(("timezone", reading))
-    for field, reading in readings:
-        message = f"{reading.meaning}. Next runs: {_format_next_runs(schedule, now)}"
-        yield Violation(f"{path}/{field}", message, code=Code.AMBIGUOUS_SCHEDULE, fix=reading.fix)
+    ambiguities = [("cron", ambiguity) for ambiguity in find_ambiguities(schedule.cron)]
+    if ambiguity := find_zone_ambiguity(schedule.timezone):
+        ambiguities.append(("timezone", ambiguity))
+    for field, ambiguity in ambiguities:
+        message = f"{ambiguity.meaning}. Next runs: {_format_next_runs(schedule, now)}"
+        yield Violation(f"{path}/{field}", message, code=Code.AMBIGUOUS_SCHEDULE, fix=ambiguity.fix)
 
 
 def _find_line_problem(schedule: JobSchedule, now: float) -> str | None:
@@ -85,7 +85,8 @@ def _find_line_problem(schedule: JobSchedule, now: float) -> str | None:
     if schedule.cron.lstrip().startswith("@"):
         return f"must have five fields, or be one of {', '.join(_NICKNAMES)}"
     # A sixth field, the year, is tolerated only if it is `*`.
-    if len(fields) < _FIELDS or fields[_FIELDS:] not in ([], ["*"]) or len(schedule.cron) > _MAX_LINE_LENGTH:
+    has_valid_field_count = len(fields) >= _FIELDS and fields[_FIELDS:] in ([], ["*"])
+    if not has_valid_field_count or len(schedule.cron) > _MAX_LINE_LENGTH:
         rule = "must have five fields: minute, hour, day of month, month, day of week"
         return f"{rule}; seconds and years are not supported"
 
@@ -103,7 +104,9 @@ def _suggest_zone(zone: str) -> str:
     import difflib
 
     if offset := re.fullmatch(r"(?:GMT|UTC|UT)?([+-])0?(\d{1,2})(?::?00)?", zone):
-        fixed_zone = f"Etc/GMT{'-' if offset[1] == '+' else '+'}{offset[2]}"
+        sign, hours = offset.groups()
+        reversed_sign = "-" if sign == "+" else "+"
+        fixed_zone = f"Etc/GMT{reversed_sign}{hours}"
         if fixed_zone in _load_zone_names():
             return f"use a name such as Europe/Berlin, or {fixed_zone} for this fixed offset (its sign is reversed)"
 

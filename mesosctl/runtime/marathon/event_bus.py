@@ -90,7 +90,8 @@ class Subscription:
         """Wait for the next event, and return its type and JSON. Return None once the subscription has ended."""
         event = await self._waiting.get()
         if event is not None:
-            self._waiting_bytes -= len(event[1])
+            _, text = event
+            self._waiting_bytes -= len(text)
         return event
 
     def close(self) -> None:
@@ -118,7 +119,8 @@ class Bus:
                 light = subscription.light
                 if light not in json_by_light:
                     plan = event.get("plan")
-                    json_by_light[light] = _encode(event | {"plan": self._encode_plan(plan, light)} if plan else event)
+                    content = event | {"plan": self._encode_plan(plan, light)} if plan else event
+                    json_by_light[light] = _encode(content)
                 subscription.put(kind, json_by_light[light])
 
     def publish_now(self, kind: str, **fields: Any) -> None:
@@ -173,19 +175,20 @@ def _encode_group(group: Group, known: Sequence[EncodedGroup], prepared: Encoded
             return earlier
 
     sources = [known_group.items for known_group in known] + [prepared]
+    items: EncodedSpecs = {}
 
     def encode_or_reuse(item: App | Pod) -> msgspec.Raw:
-        entry = next((source[id(item)] for source in sources if id(item) in source), None) or _encode_spec(item)
+        """Return the JSON of an app or pod, and add it to `items`."""
+        earlier_entry = next((source[id(item)] for source in sources if id(item) in source), None)
+        entry = earlier_entry or _encode_spec(item)
         items[id(item)] = entry
-        return entry[1]
+        _, item_json = entry
+        return item_json
 
-    items: EncodedSpecs = {}
-    groups = {
-        id: _encode_group(
-            subgroup, [known_group.groups[id] for known_group in known if id in known_group.groups], prepared
-        )
-        for id, subgroup in group.groups.items()
-    }
+    groups: dict[str, EncodedGroup] = {}
+    for group_id, subgroup in group.groups.items():
+        known_subgroups = [known_group.groups[group_id] for known_group in known if group_id in known_group.groups]
+        groups[group_id] = _encode_group(subgroup, known_subgroups, prepared)
 
     view = group_json(replace(group, apps={}, pods={}, groups={})) | {
         "apps": [encode_or_reuse(app) for app in group.apps.values()],

@@ -41,7 +41,7 @@ class Callbacks:
             try:
                 for url in urls:
                     self.add(url)
-                await asyncio.get_running_loop().create_future()
+                await asyncio.get_running_loop().create_future()  # Wait until cancelled.
             finally:
                 for url in self.urls:
                     self.remove(url)
@@ -57,10 +57,12 @@ class Callbacks:
     async def _post_events(self, url: str) -> None:
         """Post every event to `url`, forever. If the bus ends the subscription for being slow, subscribe again."""
         while True:
-            subscription = self._bus.subscribe(frozenset(), light=False)
+            # No kinds means all events, and `light=False` means that deployment plans are complete.
+            subscription = self._bus.subscribe(kinds=frozenset(), light=False)
             try:
                 while (event := await subscription.next()) is not None:
-                    await self._send_event(url, event[1])
+                    _, event_json = event
+                    await self._send_event(url, event_json)
             finally:
                 self._bus.unsubscribe(subscription)
 

@@ -126,9 +126,11 @@ def _decrypt_key(encrypted: bytes, password: bytes) -> PrivateKeyTypes:
     with a stream of SHA-1 digests. The first digest is computed from the password and the salt, and each further digest
     from the password and the previous digest.
     """
-    _, secret = _split_der_elements(_read_der_content(encrypted, _SEQUENCE))
+    _algorithm, secret = _split_der_elements(_read_der_content(encrypted, _SEQUENCE))
     data = _read_der_content(secret, _OCTETS)
-    salt, body, expected_digest = data[:_DIGEST_BYTES], data[_DIGEST_BYTES:-_DIGEST_BYTES], data[-_DIGEST_BYTES:]
+    salt = data[:_DIGEST_BYTES]
+    body = data[_DIGEST_BYTES:-_DIGEST_BYTES]
+    expected_digest = data[-_DIGEST_BYTES:]
 
     stream, block = b"", salt
     while len(stream) < len(body):

@@ -40,7 +40,7 @@ class ChallengeServer:
     async def listen(self) -> AsyncIterator[None]:
         """Serve challenges at the socket in HAProxy's chroot while the `async with` block runs."""
         settings = self._settings()
-        socket = Path(settings.run_dir, "empty", CHALLENGE_SOCKET)
+        socket = Path(settings.run_dir, "empty", CHALLENGE_SOCKET)  # "empty" is HAProxy's chroot.
         runner = web.ServerRunner(web.Server(self._handle_challenge, access_log=None), shutdown_timeout=1)
         await runner.setup()
         try:
@@ -53,8 +53,11 @@ class ChallengeServer:
 
     async def _handle_challenge(self, request: web.BaseRequest) -> web.Response:
         """Respond with the answer that this host or one of its peers has for a challenge, or with 404."""
-        acme, name = self._settings().acme, request.host.partition(":")[0].lower()
-        token, answer = request.path.removeprefix(CHALLENGE_PATH), b""
+        acme = self._settings().acme
+        name = request.host.partition(":")[0].lower()
+        token = request.path.removeprefix(CHALLENGE_PATH)
+
+        answer = b""
         if acme and acme.allows(name) and re.fullmatch(CHALLENGE_TOKEN, token):
             answer = _keep_if_valid(self._own_answer(name, token), token)
             if not answer and _FROM_PEER not in request.query:

@@ -186,7 +186,7 @@ async def _run_dehydrated(folder: Path, user: pwd.struct_passwd, acme: AcmeSetti
 
         try:
             async with asyncio.timeout(RUN_SECONDS):
-                output, messages = (text.decode(errors="replace") for text in await process.communicate())
+                output, error_output = (text.decode(errors="replace") for text in await process.communicate())
         except TimeoutError:
             raise OrderError("unreachable", f"the ACME server did not finish within {RUN_SECONDS} s") from None
         finally:
@@ -197,9 +197,9 @@ async def _run_dehydrated(folder: Path, user: pwd.struct_passwd, acme: AcmeSetti
 
         if process.returncode == 0:
             return output
-        failed_runs.append(messages)
+        failed_runs.append(error_output)
         if not may_repeat(failed_runs):
-            raise parse_failure(messages)
+            raise parse_failure(error_output)
 
 
 def may_repeat(failed_runs: Sequence[str]) -> bool:
@@ -208,8 +208,8 @@ def may_repeat(failed_runs: Sequence[str]) -> bool:
     An ACME server may reject any nonce and expects the client to try again, but dehydrated gives up. A run that got as
     far as requesting the certificate may have counted against the rate limit, so the second such run is the last.
     """
-    late_failures = sum("Requesting certificate..." in messages for messages in failed_runs)
-    return "acme:error:badNonce" in failed_runs[-1] and len(failed_runs) < _MAX_RUNS and late_failures < 2
+    runs_that_requested = sum("Requesting certificate..." in error_output for error_output in failed_runs)
+    return "acme:error:badNonce" in failed_runs[-1] and len(failed_runs) < _MAX_RUNS and runs_that_requested < 2
 
 
 def parse_failure(messages: str) -> OrderError:
@@ -237,11 +237,12 @@ def parse_failure(messages: str) -> OrderError:
         retry_after = re.search(r"(?mi)^retry-after: *([0-9]{1,9})\s*$", messages)
         return OrderError(kind, reason, int(retry_after[1]) if retry_after else 0)
 
-    if network_error := re.search(
-        r"(?m)^curl: .*|An error occurred while sending .*|Problem retrieving ACME.*", messages
-    ):
+    network_error = re.search(r"(?m)^curl: .*|An error occurred while sending .*|Problem retrieving ACME.*", messages)
+    if network_error:
         return OrderError("unreachable", network_error[0])
     if external := re.search(r"This CA requires an external account", messages):
         return OrderError("refused", external[0])
+
+    # Quote the first ERROR line, or else the last line of the output.
     lines = re.findall(r"ERROR: (.*)", messages) or messages.strip().splitlines()[-1:] or ["no message"]
     return OrderError("host", f"dehydrated failed: {lines[0]}")

@@ -81,7 +81,10 @@ class CertificateRenewal:
 
         `order` obtains a certificate chain for a host name. `changed` is set whenever an order has ended.
         """
-        self._folder, self._order, self._changed, self._clock = folder, order, changed, clock
+        self._folder = folder
+        self._order = order
+        self._changed = changed
+        self._clock = clock
         self._records: dict[str, CertificateRecord] = {}
         self._names: list[str] = []
         """The served host names that need a certificate from ACME."""
@@ -103,10 +106,15 @@ class CertificateRenewal:
         A name needs an ACME certificate if the settings allow ordering one, and none of the user's own certificates
         covers the name. Names that have no certificate yet are missing from the result.
         """
-        chains = (Path(path).read_text() for path in (acme.own_certificates if acme else ()))
-        covered = {name for chain in chains for name in pem.read_host_names(chain)}
+        own_paths = acme.own_certificates if acme else ()
+        covered = {name for path in own_paths for name in pem.read_host_names(Path(path).read_text())}
+
+        def is_covered(name: str) -> bool:
+            wildcard = f"*.{name.partition('.')[2]}"
+            return name in covered or wildcard in covered
+
         allowed = {name for name in hosts if acme and acme.allows(name)}
-        self._names = sorted(name for name in allowed if not covered & {name, f"*.{name.partition('.')[2]}"})
+        self._names = sorted(name for name in allowed if not is_covered(name))
         return {name: chain for name in self._names if (chain := self._get_record(name).chain)}
 
     def start_orders(self, settings: IngressSettings) -> None:
@@ -130,9 +138,10 @@ class CertificateRenewal:
         for name in due[: _PARALLEL_ORDERS - len(self._orders)]:
             self._orders[name] = start_one_off(self._obtain_certificate(name, settings, acme))
 
-        for name in self._records.keys() - self._names - self._orders.keys():
-            # A record is kept for a while, so that an app that comes back gets its certificate again, or continues its
-            # wait.
+        unused_names = self._records.keys() - self._names - self._orders.keys()
+        for name in unused_names:
+            # The record is kept for a while in case the app comes back. The app then gets its certificate again, and a
+            # failed order does not skip its delay.
             if max(self._records[name].until, self._records[name].retry_at) + _LONGEST_WAIT < now:
                 del self._records[name]
                 with contextlib.suppress(OSError):
@@ -199,11 +208,12 @@ class CertificateRenewal:
             begin, end = pem.read_validity(chain)
             renew_at = end - (end - begin) / 3
             if renew_at > self._clock():
-                record = CertificateRecord(chain, acme.directory, end, renew_at)
+                record = CertificateRecord(chain=chain, directory=acme.directory, until=end, renew_at=renew_at)
                 log.info("received a certificate for %s", name)
             else:
                 record = _replace(record, chain=chain, directory=acme.directory, until=end, renew_at=renew_at)
-                raise OrderError("host", "by this host's clock, the new certificate is already due for renewal", DAY)
+                reason = "by this host's clock, the new certificate is already due for renewal"
+                raise OrderError("host", reason, retry_after=DAY)
         except OrderError as error:
             record = self._record_failure(name, record, error)
         except (OSError, ValueError) as error:
