@@ -1,12 +1,13 @@
 """Builds the verdict on a change to apps, pods, groups or jobs, which is the result of a dry run.
 
-A verdict has refusals, probable mistakes, warnings and consequences. A refusal means that Marathon rejects the change.
-A "mistake" is something valid that is probably unintended, and that the user must accept explicitly. A "notice" is what
-a check finds in one definition, before it is classified as a mistake or a warning.
+A verdict has the consequences of the change, and three kinds of "findings". A "refusal" means that Marathon rejects the
+change. A "mistake" is something valid that is probably unintended, and that the user must accept explicitly. A warning
+needs no answer. A "notice" is what a check finds in one definition, before it is classified as a mistake or a warning.
 
 A notice counts as a mistake only if the change introduces it, and is otherwise a warning. For most notices, that is
-decided by checking both the old and the new definition. A "lost" field, which is unknown or ignored, leaves no trace in
-the stored definition. It counts as introduced whenever the app changes, so an unchanged file passes.
+decided by checking both the old and the new definition. That does not work for a "lost" field, one that is unknown or
+ignored, because it leaves no trace in the stored definition. A lost field counts as introduced whenever the app
+changes, so applying an unchanged file again gives only a warning.
 """
 
 from __future__ import annotations
@@ -47,8 +48,9 @@ _DEEPEST_GROUP = 100
 class ChangeReview:
     """Collects the findings and consequences of one change, and returns them as a `Verdict`.
 
-    Call `apply` with the change's edits, then `compare` with the trees before and after them, and finally
-    `build_verdict`. `with_volumes` returns how many instances of a stored app have persistent volumes.
+    Call `apply` with the change's edits, then `compare` with the trees of groups before and after them, and finally
+    `build_verdict`. `services` says whether the cluster has an ingress proxy, DNS names, or Apache Mesos.
+    `with_volumes` returns how many instances of a stored app have persistent volumes.
     """
 
     def __init__(
@@ -138,8 +140,8 @@ class ChangeReview:
     def compare_job(self, before: JobSpec | None, after: JobSpec) -> None:
         """Record the mistakes, warnings and consequences of creating or replacing a job.
 
-        The checks run on the app that is equivalent to the job, and their paths are translated back to the job's
-        fields.
+        The checks run on the app that is equivalent to the job. The paths in their notices are then translated back to
+        the job's fields.
         """
 
         def notices(job: JobSpec | None) -> Iterator[Notice]:
@@ -179,8 +181,8 @@ class ChangeReview:
             yield from chain.from_iterable(islice(check, MOST_FINDINGS) for check in checks)
 
     def _check_apache_mesos_support(self, spec: RunSpec) -> Iterator[Notice]:
-        """If the cluster runs Apache Mesos or Clusterd, yield a notice for each field that would behave differently
-        there.
+        """Yield a notice for each field that behaves differently on Apache Mesos or Clusterd, if the cluster runs
+        one.
         """
         for field, difference in find_differences(spec) if self._services.apache_mesos else ():
             if difference.code:
@@ -212,16 +214,17 @@ class ChangeReview:
 
 
 def _make_comparison_key(notice: Notice) -> tuple[str, str]:
-    """Return a notice's field without list indexes, and its message, so that a notice is not new if its item has
-    moved.
+    """Return a notice's field without list indexes, and its message.
+
+    The indexes are dropped so that a notice does not count as new just because its item has moved within a list.
     """
     return re.sub(r"\([0-9]+\)", "", notice.field), notice.message
 
 
 def _escalate_for_lost_url(notice: Notice, outcome: Consequences) -> Notice:
-    """Return a new notice about a label as a mistake that mentions a URL which the change takes out of service.
+    """Turn a notice about a label into a mistake, and add a URL that the change takes out of service to its message.
 
-    A new label without effect is never harmless if a URL disappears in the same change.
+    A newly added label without effect is never harmless if a URL disappears in the same change.
     """
     code = notice.code if notice.is_mistake else Code.NOT_SERVED
     return notice._replace(code=code, message=f"{notice.message}; {outcome.urls.lost[0]} would no longer be served")

@@ -58,9 +58,7 @@ def secret_name_problem(source: str) -> str | None:
 
 
 def may_use_secret(id: str, source: str) -> bool:
-    """Return whether the app or pod `id` may use a secret, which it may if the secret's group is `id` or a group above
-    it.
-    """
+    """Return whether the app or pod `id` may use a secret. The secret's group must be `id`, or a group above it."""
     return f"{id}/".startswith(secret_group(source).rstrip("/") + "/")
 
 
@@ -93,6 +91,7 @@ def secret_violations(spec: RunSpec) -> Iterator[Violation]:
             yield Violation(path, f"the secret {name} is only for {secret_group(name)}, and {spec.id} is not in it")
 
     for use in secret_uses(spec):
+        # A variable with an empty local name is reported by `admission.py`.
         is_unnamed_variable = use.is_variable and not use.local_name
         if use.local_name not in spec.secrets and not is_unnamed_variable:
             yield Violation(use.path, f"there is no '{use.local_name}' in secrets")
@@ -140,8 +139,8 @@ def _validate_pod_secret_files(pod: Pod) -> Iterator[Violation]:
 def _check_secret_file_path(path: str, volumes: list[str], has_image: bool) -> str | None:
     """Return a message that says why a secret cannot be mounted at `path`, or None if it can.
 
-    `volumes` has the paths of all the container's volumes. An absolute path is allowed only with an image. Without one,
-    the secret would cover a file of the host, such as /etc/sudoers.
+    `volume_paths` has the paths of all the container's volumes. An absolute path is allowed only with an image. Without
+    an image, the secret would cover a file of the host, such as /etc/sudoers.
     """
     is_normalized = path == posixpath.normpath(path) and ".." not in path.split("/")
     has_forbidden_character = ":" in path or "\0" in path

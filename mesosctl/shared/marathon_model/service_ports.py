@@ -36,6 +36,7 @@ def assign_service_ports(old: Group, new: Group, low: int, high: int) -> Group:
     used = {port for app in new_apps.values() for port in app.service_ports}
     kept = {app.id: _find_reusable_ports(old_apps.get(app.id), low, high, used) for app in unassigned}
     used.update(port for ports in kept.values() for port in ports)
+    # An app's `HAPROXY_` labels can make the load balancer listen on other ports than its service ports.
     used.update(port for app in new_apps.values() for port in labelled_ports(app))
 
     free = (port for port in range(low, high) if port not in used)
@@ -43,9 +44,7 @@ def assign_service_ports(old: Group, new: Group, low: int, high: int) -> Group:
 
 
 def keep_service_ports(old: App, new: App) -> App:
-    """Return the new app with its service ports 0 replaced by the old app's ports. If those run out, the rest stay
-    0.
-    """
+    """Return the new app with each service port 0 replaced by one of the old app's ports, as long as any are left."""
     if _has_all_service_ports(new):
         return new
     kept = _find_reusable_ports(old, 1, MAX_PORT, set(new.service_ports))

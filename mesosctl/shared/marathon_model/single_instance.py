@@ -29,7 +29,8 @@ def is_single_instance(spec: RunSpec) -> bool:
 def with_implied_strategy(app: App, old: App | None) -> App:
     """Return the app with the `unreachableStrategy` that its single-instance label implies.
 
-    Call this only if the definition sets no strategy. `old` is the stored app, if any, whose strategy is then kept.
+    Call this only if the definition sets no strategy. `old` is the stored app, if any, whose strategy is then kept. An
+    app with persistent volumes (`resident`) is left alone, because its strategy is always `disabled`.
     """
     if not is_single_instance(app) or app.resident:
         return app
@@ -37,7 +38,10 @@ def with_implied_strategy(app: App, old: App | None) -> App:
 
 
 def warn_of_lost_host(before: RunSpec | None, after: RunSpec) -> Iterator[Finding]:
-    """Yield a warning about what the loss of its host does to a single-instance app."""
+    """Yield a warning about what happens to a single-instance app if its host is lost.
+
+    `before` and `after` are its definitions before and after a change. `before` is None for a new app.
+    """
     if not is_single_instance(after):
         return
     if after.unreachableStrategy != "disabled":

@@ -79,15 +79,14 @@ def explain_violation(violation: Violation, sent: object) -> Violation:
 
 
 def _describe_expected(code: str, steps: Sequence[str], value: object) -> str:
-    """Return the part of the message that says what the field at the path `steps` must be, such as "must be a
-    number".
-    """
+    """Return the part of the message that says what the field at the path `steps` must be, as in "must be a number"."""
     if code == "error.max":
         return "must be smaller"
 
     choices = _list_choices(steps)
     if len(choices) > 1:
         return f"must be one of {', '.join(choices)}"
+    # A pod's `scaling.kind` has just one valid value.
     if choices and steps[-1] == "kind":
         return f"must be {choices[0]}"
     # The field accepts either one special word, such as `unlimited` or `disabled`, or a number or an object.
@@ -100,9 +99,7 @@ def _describe_expected(code: str, steps: Sequence[str], value: object) -> str:
 
 
 def _find_value(value: object, steps: Sequence[str]) -> object:
-    """Return the part of a JSON value at the path `steps`, which are keys and list indexes, or None if there is
-    none.
-    """
+    """Return the part of a JSON value at the path `steps`, or None. The steps are keys and list indexes."""
     for step in steps:
         if isinstance(value, list) and step.isdigit() and int(step) < len(value):
             value = value[int(step)]
@@ -122,6 +119,7 @@ def _format_value(value: object) -> str:
 
 def _list_choices(steps: Sequence[str]) -> list[str]:
     """Return the enumerated values that the field at the path `steps` accepts in an app, a pod or a job."""
+    # Skip list indexes, and the lists of a group in which the definition is nested.
     names = [step for step in steps if not step.isdigit() and step not in ("apps", "pods", "groups")]
     return list(dict.fromkeys(word for form in _get_form_types() for word in _find_literals(form, names)))
 

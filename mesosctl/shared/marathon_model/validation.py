@@ -54,6 +54,7 @@ Earlier releases named an app's tasks `<id>.instance-<UUID>._app.<number>`. A ta
 may have at most 255 characters.
 """
 _EXECUTOR = re.compile(r"//cmd|/?[^/]+(/[^/]+)*|")
+"""Matches `//cmd`, which is Marathon's name for the default executor, a path, or the empty string."""
 SINGLE_INSTANCE = "MARATHON_SINGLE_INSTANCE_APP"
 NO_COMMAND = Violation("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.")
 _MINIMA = {
@@ -116,7 +117,8 @@ def id_violations(id: str, path: str = "/id") -> Iterator[Violation]:
 def range_violations(item: object, minima: Mapping[str, float], path: str = "") -> Iterator[Violation]:
     """Yield a violation for each numeric field of `item` that is below its minimum or too large for Marathon.
 
-    `minima` has the smallest value of each field to check. Fields that are None were not given, and are skipped.
+    `minima` has the smallest value of each field to check. Fields that are None were not given, and are skipped. The
+    message `error.max` is the original Marathon's code for a number that is too large.
     """
     for name, minimum in minima.items():
         value = getattr(item, name)
@@ -311,9 +313,7 @@ def _validate_health_check(app: App, check: AppHealthCheck, path: str) -> Iterat
 
 
 def check_host_violations(host: str | None, path: str) -> Iterator[Violation]:
-    """Yield a violation if the `host` of the check at `path`, which it sends as its `Host` header, is not a host
-    name.
-    """
+    """Yield a violation if the `host` of the check at `path` is not a host name. It is sent as the `Host` header."""
     if host is not None and not re.fullmatch(r"[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*", host):
         yield Violation(f"{path}/host", "must be a host name without a scheme or a port, such as shop.example.com")
 
@@ -419,9 +419,7 @@ def port_violation(port: int | None, path: str) -> Iterator[Violation]:
 
 
 def _validate_image(container: Container) -> Iterator[Violation]:
-    """Yield the violations of a container's Docker or AppC image, and check that the image suits the container's
-    type.
-    """
+    """Yield the violations of a container's Docker or AppC image, which must also suit the container's type."""
     if container.docker is not None:
         if not container.docker.image:
             yield Violation("/container/docker/image", "must not be empty")
@@ -444,8 +442,9 @@ def _validate_image(container: Container) -> Iterator[Violation]:
 
 
 def _validate_volume(volume: AppVolume, path: str) -> Iterator[Violation]:
-    """Yield the violations of one volume of an app. It must be persistent, external or a secret, or have a
-    `hostPath`.
+    """Yield the violations of one volume of an app.
+
+    It must be persistent, external or a secret, or have a `hostPath`.
     """
     if not volume.containerPath:
         yield Violation(f"{path}/containerPath", "must not be empty")
@@ -472,9 +471,7 @@ def _validate_port_definitions(ports: tuple[PortDefinition, ...]) -> Iterator[Vi
 
 
 def _validate_port_mappings(ports: tuple[PortMapping, ...], networks: tuple[Network, ...]) -> Iterator[Violation]:
-    """Yield the violations of a container's port mappings, including references to networks that the app does not
-    join.
-    """
+    """Yield the violations of a container's port mappings. They may refer only to networks that the app joins."""
     network_names = {network.name for network in networks if network.mode == "container"}
     for i, port in enumerate(ports):
         path = f"/container/portMappings({i})"

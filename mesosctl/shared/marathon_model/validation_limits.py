@@ -2,7 +2,7 @@
 
 These checks take time linear in the size of their input. They run before all others, which may therefore assume that a
 definition is within the limits. The functions named `…_excess` return a list of violations, which is empty if nothing
-is too large.
+is too large. An `InputLimit` declares one limit, and `ServerLimits` has the values that are in force on this Marathon.
 
 What is already stored is tolerated. An app that is over a limit can be changed and scaled down, but cannot grow
 further.
@@ -39,7 +39,10 @@ _replace = msgspec.structs.replace
 
 
 class _Overrun(NamedTuple):
-    """A measured size in a definition, together with the limit that applies to it."""
+    """A measured size in a definition, together with the limit that applies to it.
+
+    It is called an "overrun" if it is above that limit.
+    """
 
     limit: InputLimit
     amount: int
@@ -50,10 +53,9 @@ class _Overrun(NamedTuple):
 
 
 def find_excess(new: Limited, limits: ServerLimits, old: Limited | None = None) -> list[Violation]:
-    """Return a violation for each size in a definition that is over its limit and larger than in the stored one
-    (`old`).
+    """Return a violation for each size in a definition that is over its limit, and larger than in `old`.
 
-    For a group, only its own fields are checked, and not its contents.
+    `old` is the stored definition, if any. For a group, only its own fields are checked, and not its contents.
     """
     if next(_find_overruns(new, limits), None) is None:
         return []
@@ -72,8 +74,10 @@ def find_excess(new: Limited, limits: ServerLimits, old: Limited | None = None) 
 
 
 def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
-    """Return the violations of a changed tree: those of its totals, or else those of each changed app, pod and
-    group.
+    """Return the violations of a changed tree.
+
+    If a total, such as the number of apps, is too large, only that is reported. Otherwise each changed app, pod and
+    group is checked.
     """
     if new is old:
         return []
@@ -83,11 +87,10 @@ def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]
 
 
 def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
-    """Return a violation if a change creates or alters too many apps and pods, or too many groups, to store in one
-    step.
+    """Return a violation if a change is too large to store in one step.
 
-    Unchanged definitions must be the same objects in both trees. Removals do not count, so that whatever is stored can
-    always be deleted.
+    That is so if it creates or alters too many apps and pods, or too many groups. Unchanged definitions must be the
+    same objects in both trees. Removals do not count, so that whatever is stored can always be deleted.
     """
     changed_specs = sum(after is not None for _, after in find_touched_specs(old, new).values())
     old_dependencies = {group.id: group.dependencies for group in walk(old)}
@@ -215,6 +218,7 @@ def _find_entry_overruns(
     for name, item in entries.items():
         entry_place = f"{place}({name[:_SHOWN_CHARACTERS]})"
         yield from _check_amount(field_table.NAME_LENGTH, len(name), entry_place, node, limits)
+        # In the limit table, `*` stands for any key of a map.
         yield from _find_field_overruns(item, node.children["*"], entry_place, limits)
 
 
@@ -238,8 +242,8 @@ def _measure_combined_sizes(item: Limited) -> Iterator[_Overrun]:
 
 
 def _measure_volume_names(spec: RunSpec) -> Iterator[_Overrun]:
-    """Yield for each persistent volume the bytes of the app's id plus the volume's name, whether or not they are too
-    many.
+    """Yield the size in bytes of the app's id plus the name of each persistent volume, whether or not it is too
+    large.
     """
     if isinstance(spec, Pod):
         names = {f"/volumes({i})/name": volume.name for i, volume in enumerate(spec.volumes) if volume.persistent}
@@ -328,10 +332,10 @@ def _compute_totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
 
 
 def _estimate_dependency_pairs(groups: list[Group]) -> int:
-    """Return an upper bound for the number of pairs of apps in which one waits for the other, without listing the
-    pairs.
+    """Return an upper bound for the number of pairs of apps in which one waits for the other.
 
-    `groups` must be all groups of the tree, with parents before their children.
+    The pairs are not listed, which could take quadratic time. `groups` must be all groups of the tree, with parents
+    before their children.
     """
     dependents: list[App | Group] = [group for group in groups if group.dependencies]
     dependents += [app for group in groups for app in group.apps.values() if app.dependencies]
@@ -345,6 +349,7 @@ def _estimate_dependency_pairs(groups: list[Group]) -> int:
         if group is not groups[0]:
             member_counts[parent(group.id)] += member_counts[group.id]
 
+    # Everything in a dependent waits for everything in each of its dependencies. An app's id counts as 1.
     return sum(
         max(1, member_counts[item.id]) * sum(max(1, member_counts[id]) for id in item.dependencies)
         for item in dependents

@@ -83,9 +83,7 @@ def _validate_gpus(pod: Pod, features: Collection[str]) -> Iterator[Violation]:
 
 
 def _validate_uniqueness(pod: Pod) -> Iterator[Violation]:
-    """Yield a violation if the pod has no container, or repeats a port or the name of a container, volume or
-    endpoint.
-    """
+    """Yield a violation if the pod has no container, or if it uses a name or a port twice."""
     if not pod.containers:
         yield Violation("/containers", "must not be empty")
 

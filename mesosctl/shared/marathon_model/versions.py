@@ -65,9 +65,7 @@ def only_scales(old: RunSpec, new: RunSpec) -> bool:
 
 
 def _normalize_config(spec: RunSpec) -> RunSpec:
-    """Return a copy for comparisons, without versions and instance count, and with constraints and health checks
-    sorted.
-    """
+    """Return a copy for comparisons: without versions or instance count, and with its unordered lists sorted."""
     if isinstance(spec, Pod):
         return _replace(spec, version="", versionInfo=None, scaling=_replace(spec.scaling, instances=0))
     return _replace(
@@ -86,7 +84,8 @@ def stamp_versions(
     """Return the new tree with `version` set on everything that differs from the old tree, and on the groups above it.
 
     `restart` has the ids of apps that count as changed even if they are not. `returned` has the ids of apps that were
-    rolled back to an earlier definition. These keep that definition's config version, so that its instances are reused.
+    rolled back to an earlier definition. These keep that definition's config version, so that instances which still run
+    it are not restarted.
     """
     if new is old and not restart:
         return old
@@ -124,6 +123,7 @@ def _stamp_spec(
     else:
         return before
 
+    # An id that is too long for DNS gets a name with a hash. Apps from before 0.4 also keep their truncated name.
     has_hashed_name = is_shortened(spec.id) and not keeps_cut_name(before or spec)
     # As long as the configuration stays the same, the stored definition decides whether the app may run as root.
     source_of_mark = before if before is not None and same_config(before, spec) else spec
