@@ -105,8 +105,10 @@ class ChangeReview:
         for id, (kind, raw) in self._refused.items():
             self._record_notices(id, check_lost_fields(kind, raw, None), is_introduced=True)
 
-        changed, data_check = find_touched_specs(old, new), DataBehindVips(old, self._with_volumes)
+        changed = find_touched_specs(old, new)
+        volume_check = DataBehindVips(old, self._with_volumes)
         changes_anything = any(classify_change(*pair) != "none" for pair in changed.values())
+
         for id in sorted({*self._definitions, *changed, *restarted}):
             before, after = find_spec(old, id), find_spec(new, id)
             kind, raw = self._definitions.get(id, ("app", {}))
@@ -119,22 +121,20 @@ class ChangeReview:
             outcome = compute_consequences(before, after, self._services, is_restarted=id in restarted)
             if after is not None:
                 first_mistake, first_warning = len(self._mistakes), len(self.warnings)
-                self._record_notices(
-                    id, check_lost_fields(kind, raw, after), is_introduced=classify_change(before, after) != "none"
-                )
+                is_changed = classify_change(before, after) != "none"
+                self._record_notices(id, check_lost_fields(kind, raw, after), is_introduced=is_changed)
                 self._record_compared_notices(id, self._run_checks(before, old), self._run_checks(after, new), outcome)
 
-                # List the fields that these new findings show to have no effect.
+                # Each of these new findings is about a field without effect, unless its code is one of `RISKS`.
                 findings = (*self._mistakes[first_mistake:], *self.warnings[first_warning:])
                 ineffective_fields = dict.fromkeys(finding.field for finding in findings if finding.code not in RISKS)
                 outcome = replace(outcome, without_effect=tuple(ineffective_fields))
 
+                # Look for risks to data: an empty volume behind a virtual IP that already serves data, or a directory
+                # on the host that an instance would leave behind when it moves.
                 if outcome.action != "none":
-                    self._record_notices(
-                        id,
-                        chain(data_check.check_new_volumes(before, after), check_host_paths(after)),
-                        is_introduced=True,
-                    )
+                    data_notices = chain(volume_check.check_new_volumes(before, after), check_host_paths(after))
+                    self._record_notices(id, data_notices, is_introduced=True)
             self._consequences.append(outcome)
 
     def compare_job(self, before: JobSpec | None, after: JobSpec) -> None:
@@ -184,7 +184,9 @@ class ChangeReview:
         """Yield a notice for each field that behaves differently on Apache Mesos or Clusterd, if the cluster runs
         one.
         """
-        for field, difference in find_differences(spec) if self._services.apache_mesos else ():
+        if not self._services.apache_mesos:
+            return
+        for field, difference in find_differences(spec):
             if difference.code:
                 message = f"with Apache Mesos or Clusterd, {difference.what}"
                 yield Notice(difference.code, field, message, difference.fix)
@@ -196,7 +198,8 @@ class ChangeReview:
         """
         for notice in islice(notices, MOST_FINDINGS):
             counts_as_mistake = notice.is_mistake and (is_introduced or notice.is_typo)
-            (self._mistakes if counts_as_mistake else self.warnings).append(notice.to_finding(id))
+            findings = self._mistakes if counts_as_mistake else self.warnings
+            findings.append(notice.to_finding(id))
 
     def _record_compared_notices(
         self, id: str, before: Iterable[Notice], after: Iterable[Notice], outcome: Consequences
@@ -210,7 +213,8 @@ class ChangeReview:
             is_new = _make_comparison_key(notice) not in old_keys
             if is_new and outcome.urls.lost and notice.field.startswith("/labels"):
                 notice = _escalate_for_lost_url(notice, outcome)
-            (self._mistakes if is_new and notice.is_mistake else self.warnings).append(notice.to_finding(id))
+            findings = self._mistakes if is_new and notice.is_mistake else self.warnings
+            findings.append(notice.to_finding(id))
 
 
 def _make_comparison_key(notice: Notice) -> tuple[str, str]:

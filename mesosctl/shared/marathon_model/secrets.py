@@ -52,7 +52,9 @@ def secret_name_problem(source: str) -> str | None:
     *groups, last = secret_name(source).split("/")
     if len(secret_name(source)) > _LONGEST_NAME:
         return f"may have at most {_LONGEST_NAME} characters"
-    if not _LAST_PART.fullmatch(last) or not all(group.strip(".") and is_well_formed(f"/{group}") for group in groups):
+    # A group must not be empty, `.` or `..`, all of which `is_well_formed` allows.
+    has_valid_groups = all(group.strip(".") and is_well_formed(f"/{group}") for group in groups)
+    if not _LAST_PART.fullmatch(last) or not has_valid_groups:
         return "must look like shop/db-password: the id of a group, then a name of letters, digits and . _ -"
     return None
 
@@ -96,7 +98,10 @@ def secret_violations(spec: RunSpec) -> Iterator[Violation]:
         if use.local_name not in spec.secrets and not is_unnamed_variable:
             yield Violation(use.path, f"there is no '{use.local_name}' in secrets")
 
-    yield from _validate_pod_secret_files(spec) if isinstance(spec, Pod) else _validate_app_secret_files(spec)
+    if isinstance(spec, Pod):
+        yield from _validate_pod_secret_files(spec)
+    else:
+        yield from _validate_app_secret_files(spec)
 
 
 def _find_secret_variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[SecretUse]:
@@ -130,13 +135,13 @@ def _validate_pod_secret_files(pod: Pod) -> Iterator[Violation]:
     for index, container in enumerate(pod.containers):
         paths = [mount.mountPath for mount in container.volumeMounts]
         for number, mount in enumerate(container.volumeMounts):
-            if mount.name in secret_volumes and (
-                problem := _check_secret_file_path(mount.mountPath, paths, bool(container.image))
-            ):
+            if mount.name not in secret_volumes:
+                continue
+            if problem := _check_secret_file_path(mount.mountPath, paths, has_image=bool(container.image)):
                 yield Violation(f"/containers({index})/volumeMounts({number})/mountPath", problem)
 
 
-def _check_secret_file_path(path: str, volumes: list[str], has_image: bool) -> str | None:
+def _check_secret_file_path(path: str, volume_paths: list[str], has_image: bool) -> str | None:
     """Return a message that says why a secret cannot be mounted at `path`, or None if it can.
 
     `volume_paths` has the paths of all the container's volumes. An absolute path is allowed only with an image. Without
@@ -151,6 +156,6 @@ def _check_secret_file_path(path: str, volumes: list[str], has_image: bool) -> s
         return None if has_image else "must be a path in the sandbox; only a container with an image takes any path"
     if _TASK_OUTPUT_PATH.match(path):
         return "is taken by the task's output"
-    if any(path.startswith(f"{posixpath.normpath(other)}/") for other in volumes):
+    if any(path.startswith(f"{posixpath.normpath(other)}/") for other in volume_paths):
         return "must not be inside another volume"
     return None

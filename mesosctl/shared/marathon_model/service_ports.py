@@ -47,7 +47,7 @@ def keep_service_ports(old: App, new: App) -> App:
     """Return the new app with each service port 0 replaced by one of the old app's ports, as long as any are left."""
     if _has_all_service_ports(new):
         return new
-    kept = _find_reusable_ports(old, 1, MAX_PORT, set(new.service_ports))
+    kept = _find_reusable_ports(old, low=1, high=MAX_PORT, used=set(new.service_ports))
     return _fill_service_ports(new, itertools.chain(kept, itertools.repeat(0)))
 
 

@@ -45,7 +45,7 @@ def warn_of_lost_host(before: RunSpec | None, after: RunSpec) -> Iterator[Findin
     if not is_single_instance(after):
         return
     if after.unreachableStrategy != "disabled":
-        yield Finding(Code.MAY_RUN_TWICE, after.id, "/", MAY_RUN_TWICE, NEVER_TWICE)
+        yield Finding(Code.MAY_RUN_TWICE, after.id, "/", MAY_RUN_TWICE, fix=NEVER_TWICE)
     elif before is None:
         message = "as a single instance, it will not be replaced while its host is lost"
         fix = "it waits for that host, unless you remove the host, or restart, release or kill the app"

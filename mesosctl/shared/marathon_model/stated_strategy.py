@@ -37,9 +37,10 @@ def with_strategy_noted(spec: _Spec, raw: object, old: RunSpec | None) -> _Spec:
         return spec
 
     # Editors and rollbacks send back the definition as Marathon showed it, with all defaults filled in. That is not a
-    # request for the default strategy.
-    if old and not states_strategy(old) and fields.keys() >= _OTHER_DEFAULTS:
+    # request for the default strategy. It is recognised by the other defaults that come with it.
+    has_all_defaults = _OTHER_DEFAULTS.issubset(fields)
+    if old and not states_strategy(old) and has_all_defaults:
         return spec
 
-    info = spec.versionInfo or AppVersionInfo(spec.version, spec.version)
+    info = spec.versionInfo or AppVersionInfo(lastScalingAt=spec.version, lastConfigChangeAt=spec.version)
     return replace(spec, versionInfo=replace(info, statesStrategy=True))

@@ -64,8 +64,11 @@ def explain_violation(violation: Violation, sent: object) -> Violation:
     if code not in _CODES:
         return violation
 
+    # `/healthChecks(0)/path` has the steps `healthChecks`, `0` and `path`. The field is the last that is no index.
     steps = re.findall(r"[^/()]+", path)
-    value, field = _find_value(sent, steps), next((step for step in reversed(steps) if not step.isdigit()), "")
+    field = next((step for step in reversed(steps) if not step.isdigit()), "")
+    value = _find_value(sent, steps)
+
     # Marathon's path ends at the map and lacks the key, so look for the entry with the wrong type.
     if isinstance(value, dict) and field in ("env", "environment", "labels"):
         name = next((name for name, item in value.items() if not isinstance(item, str | dict | None)), None)

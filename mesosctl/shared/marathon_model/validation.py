@@ -156,9 +156,8 @@ def limit_violations(limits: ResourceLimits | None, cpus: float, mem: float, pat
         if limit is not None and not request:
             yield Violation(f"{path}/{name}", f"needs {name} to be greater than 0")
         elif isinstance(limit, int | float) and not request <= limit <= LARGEST_AMOUNT:
-            yield Violation(
-                f"{path}/{name}", f"must be at least {name} ({request:g})" if limit < request else "error.max"
-            )
+            message = f"must be at least {name} ({request:g})" if limit < request else "error.max"
+            yield Violation(f"{path}/{name}", message)
 
 
 def _validate_placement(app: App) -> Iterator[Violation]:
@@ -256,7 +255,8 @@ def unreachable_violations(strategy: UnreachableStrategy | str, path: str) -> It
 
 def command_violations(command: ShellCommand, path: str) -> Iterator[Violation]:
     """Yield a violation unless a command has exactly one of `shell` and `argv`."""
-    if bool(command.shell) == bool(command.argv):
+    has_exactly_one = bool(command.shell) != bool(command.argv)
+    if not has_exactly_one:
         yield Violation(path, "must have either shell or argv")
 
 
@@ -271,10 +271,12 @@ def _validate_mesos_check(app: App) -> Iterator[Violation]:
         yield Violation("/check", "must have exactly one of http, tcp and exec")
 
     for name, probe in (("http", check.http), ("tcp", check.tcp)):
-        if probe is not None and probe.port is not None:
+        if probe is None:
+            continue
+        if probe.port is not None:
             if not 0 < probe.port <= 65535 or probe.portIndex:
                 yield Violation(f"/check/{name}/port", "must be between 1 and 65535, and given without portIndex")
-        elif probe is not None and probe.portIndex not in range(len(app.ports)):
+        elif probe.portIndex not in range(len(app.ports)):
             yield Violation(f"/check/{name}/portIndex", "must be the index of one of the app's ports")
 
     if check.http is not None and check.http.scheme == "HTTPS":
@@ -517,15 +519,15 @@ def validate_group(
     if before is not None and before is not root:
         old = collect_run_specs(before)
         for id, spec in collect_run_specs(root).items():
-            if spec is not old.get(id, spec) and old[id].resident:
+            is_changed = id in old and spec is not old[id]
+            if is_changed and old[id].resident:
                 violations.extend(volume_violations(old[id], spec, existing(old[id])))
     return violations
 
 
 def _validate_distinct_ids(group: Group) -> Iterator[Violation]:
     """Yield a violation for each id that is used by more than one of a group's apps, pods and subgroups."""
-    duplicates = (group.apps.keys() & group.groups.keys()) | (
-        group.pods.keys() & (group.apps.keys() | group.groups.keys())
-    )
+    app_ids, pod_ids, group_ids = group.apps.keys(), group.pods.keys(), group.groups.keys()
+    duplicates = (app_ids & group_ids) | (pod_ids & app_ids) | (pod_ids & group_ids)
     for id in sorted(duplicates):
         yield Violation("/", f"there may be only one app, group or pod with the id {id}")

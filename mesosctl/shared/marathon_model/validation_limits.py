@@ -61,7 +61,8 @@ def find_excess(new: Limited, limits: ServerLimits, old: Limited | None = None) 
         return []
 
     tolerated: dict[tuple[InputLimit, str], int] = {}
-    for overrun in _find_overruns(old, limits) if old else ():
+    old_overruns = _find_overruns(old, limits) if old else ()
+    for overrun in old_overruns:
         key = overrun.limit, overrun.field
         tolerated[key] = max(overrun.amount, tolerated.get(key, 0))
 
@@ -81,9 +82,9 @@ def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]
     """
     if new is old:
         return []
-    return _find_total_excess(old, new, limits) or list(
-        islice(_find_excess_in_changes(old, new, limits), _MOST_REPORTED)
-    )
+    if total_violations := _find_total_excess(old, new, limits):
+        return total_violations
+    return list(islice(_find_excess_in_changes(old, new, limits), _MOST_REPORTED))
 
 
 def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
@@ -108,7 +109,9 @@ def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violatio
 
 def request_excess(body: bytes, limits: ServerLimits) -> list[Violation]:
     """Return a violation if a request body has too many JSON values to decode, since decoding cannot be interrupted."""
-    values, limit = sum(map(body.count, (b",", b"[", b"{"))), field_table.REQUEST_VALUES
+    # Estimate the number of values without decoding: each follows a comma or an opening bracket.
+    values = body.count(b",") + body.count(b"[") + body.count(b"{")
+    limit = field_table.REQUEST_VALUES
     if values <= limits.get_value(limit):
         return []
     return [Violation("/", f"this request {limits.describe_excess(limit, values)}", code=Code.OVER_LIMIT)]
@@ -323,7 +326,7 @@ def _compute_totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
     constrained = [spec for spec in specs.values() if type(spec) is not App or spec.constraints or spec.container]
     return {
         field_table.TOTAL_APPS: len(specs),
-        field_table.TOTAL_GROUPS: len(groups) - 1,
+        field_table.TOTAL_GROUPS: len(groups) - 1,  # The root does not count.
         # Cap each app's count, so that one stored app with a million instances does not leave the others without room.
         field_table.TOTAL_INSTANCES: sum(min(spec.instances, most_instances) for spec in specs.values()),
         field_table.TOTAL_DEPENDENCIES: _estimate_dependency_pairs(groups),
@@ -342,11 +345,12 @@ def _estimate_dependency_pairs(groups: list[Group]) -> int:
     if not dependents:
         return 0
 
-    # Count the apps and pods in and below each group, children first. An id that is not a group's counts as 1.
+    # Count the apps and pods in and below each group, children first.
+    root = groups[0]
     member_counts: Counter[str] = Counter()
     for group in reversed(groups):
         member_counts[group.id] += len(group.apps) + len(group.pods)
-        if group is not groups[0]:
+        if group is not root:
             member_counts[parent(group.id)] += member_counts[group.id]
 
     # Everything in a dependent waits for everything in each of its dependencies. An app's id counts as 1.

@@ -87,10 +87,11 @@ def _validate_uniqueness(pod: Pod) -> Iterator[Violation]:
     if not pod.containers:
         yield Violation("/containers", "must not be empty")
 
-    for path, names in {
+    names_by_path = {
         "/containers": [container.name for container in pod.containers],
         "/volumes": [volume.name for volume in pod.volumes],
-    }.items():
+    }
+    for path, names in names_by_path.items():
         if len(set(names)) < len(names):
             yield Violation(path, "each name may be used only once")
 
@@ -108,15 +109,15 @@ def _validate_scheduling(pod: Pod) -> Iterator[Violation]:
     yield from range_violations(pod.scaling, {"instances": 0, "maxInstances": 0}, "/scaling")
     yield from range_violations(pod.executorResources, {"cpus": 0.001, "mem": 0.001, "disk": 0}, "/executorResources")
 
-    policy = pod.scheduling
+    scheduling = pod.scheduling
     minima = {"backoff": 0, "backoffFactor": 1, "maxLaunchDelay": 0}
-    yield from range_violations(policy.backoff, minima, "/scheduling/backoff")
+    yield from range_violations(scheduling.backoff, minima, "/scheduling/backoff")
     for name in ("maximumOverCapacity", "minimumHealthCapacity"):
-        if not 0 <= getattr(policy.upgrade, name) <= 1:
+        if not 0 <= getattr(scheduling.upgrade, name) <= 1:
             yield Violation(f"/scheduling/upgrade/{name}", "must be between 0 and 1")
-    for i, constraint in enumerate(policy.placement.constraints):
+    for i, constraint in enumerate(scheduling.placement.constraints):
         yield from constraint_violations(constraint, f"/scheduling/placement/constraints({i})")
-    yield from unreachable_violations(policy.unreachableStrategy, "/scheduling/unreachableStrategy")
+    yield from unreachable_violations(scheduling.unreachableStrategy, "/scheduling/unreachableStrategy")
 
 
 def _validate_environment(variables: dict[str, str | EnvSecret], path: str) -> Iterator[Violation]:

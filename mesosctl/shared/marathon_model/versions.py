@@ -98,7 +98,8 @@ def stamp_versions(
     }
 
     candidate = _replace(new, apps=apps, pods=pods, groups=groups, version=old.version)
-    return old if candidate == old and old.version else _replace(candidate, version=version)
+    is_stored_and_unchanged = candidate == old and old.version
+    return old if is_stored_and_unchanged else _replace(candidate, version=version)
 
 
 def _stamp_spec(
@@ -126,11 +127,15 @@ def _stamp_spec(
     # An id that is too long for DNS gets a name with a hash. Apps from before 0.4 also keep their truncated name.
     has_hashed_name = is_shortened(spec.id) and not keeps_cut_name(before or spec)
     # As long as the configuration stays the same, the stored definition decides whether the app may run as root.
-    source_of_mark = before if before is not None and same_config(before, spec) else spec
-    is_never_root = isinstance(source_of_mark, App) and source_of_mark.is_never_root
-    states_strategy = spec.versionInfo is not None and spec.versionInfo.statesStrategy
+    deciding_spec = before if before is not None and same_config(before, spec) else spec
+    is_never_root = isinstance(deciding_spec, App) and deciding_spec.is_never_root
+    is_strategy_explicit = spec.versionInfo is not None and spec.versionInfo.statesStrategy
 
     info = AppVersionInfo(
-        version, config_changed_at, hashedName=has_hashed_name, neverRoot=is_never_root, statesStrategy=states_strategy
+        lastScalingAt=version,
+        lastConfigChangeAt=config_changed_at,
+        hashedName=has_hashed_name,
+        neverRoot=is_never_root,
+        statesStrategy=is_strategy_explicit,
     )
     return _replace(spec, version=version, versionInfo=info)
