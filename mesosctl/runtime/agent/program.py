@@ -66,6 +66,7 @@ from mesosctl.runtime.tls_validity import is_out_of_date
 
 PROGRAM = "mesos-agent"
 PREFIX = "/slave(1)"
+"""As in Apache Mesos, each HTTP route is also served below this path."""
 _RECOVERY_POLL_SECONDS = 0.02
 _SHUTDOWN_POLL_SECONDS = 0.1
 _REPORT_SECONDS = 5.0
@@ -76,11 +77,12 @@ log = logging.getLogger(PROGRAM)
 async def run(flags: AgentFlags) -> None:
     """Build the agent from its flags, start its HTTP server, recover, and work for the master until a signal arrives.
 
-        SIGTERM, SIGINT    The agent exits. Its executors keep running, or stop by their own rules.
+        SIGTERM, SIGINT    The agent exits. Its executors keep running if their framework has enabled checkpointing.
         SIGUSR1            All tasks are killed, and the agent leaves the cluster for good.
         SIGUSR2            The host is shutting down. All tasks are stopped gracefully, and then the agent exits.
 
-    With `--recover=cleanup`, the agent only destroys the executors of its predecessor, and returns.
+    With `--recover=cleanup`, the agent only destroys the executors of its predecessor, and returns. With
+    `--recover=shutdown`, it recovers and then acts as on SIGUSR2.
     """
     # Read the flags and the environment.
     address = flags.address()
@@ -101,6 +103,7 @@ async def run(flags: AgentFlags) -> None:
 
     tokens = load_executor_tokens(flags)
     auth = configure_authentication(flags, tokens)
+    # The master signs with this key the requests that it forwards to this agent. It learns the key at registration.
     auth.delegation_key = secrets.token_hex(32)
     audit = AuditLog("agent")
 
@@ -169,6 +172,8 @@ async def run(flags: AgentFlags) -> None:
     app.middlewares.extend((audit.middleware(), browsers.middleware(), gate.middleware(), auth.middleware()))
     if flags.jsonp is False:
         app.middlewares.append(without_jsonp)
+
+    # Executors that use libmesos' driver speak a protocol of their own, on the same port.
     drivers = ExecutorDrivers(
         agent,
         api,
@@ -195,6 +200,7 @@ async def run(flags: AgentFlags) -> None:
         containers.fetcher.start()
         recovered_state = await _take_over(flags, info, reserve, collector)
         volumes.recover(recovered_state.resources)
+        # Releases before 0.3 left some data of volumes in sandboxes. Move it out before a sandbox is deleted.
         await asyncio.to_thread(stranded_data.rescue, flags.work_dir, recovered_state)
         _recover(flags, agent, nested, recovered_state)
         sandboxes.has_recovered = True
@@ -202,6 +208,7 @@ async def run(flags: AgentFlags) -> None:
 
         if flags.recover != CLEANUP:
             containers.start()
+            # Work out which disks the master must not offer, because they still hold the data of a destroyed volume.
             containers.withholding.on_volumes_changed()
             gate.open()
             drivers.start()

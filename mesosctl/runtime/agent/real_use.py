@@ -86,8 +86,8 @@ def _estimate_task_memory(executor: ExecutorRecord, used: ResourceStatistics) ->
     if used.mem_anon_bytes is not None:
         return used.mem_anon_bytes + (used.mem_swap_bytes or 0)
 
-    # Without a cgroup, the figure is a sum over processes that includes the command executor. Subtract that, because
-    # most of its pages are shared with other executors.
+    # Only a cgroup reports `mem_total_bytes`. Without one, `mem_rss_bytes` is a sum over processes that includes the
+    # command executor. Subtract the executor's memory, because it shares most of its pages with other executors.
     if executor.is_command and used.mem_rss_bytes and used.mem_total_bytes is None:
         with suppress(OSError):
             pages = int(Path(f"/proc/{executor.pid}/statm").read_text().split()[1])
@@ -104,6 +104,7 @@ def _cpu_seconds(used: ResourceStatistics | None) -> float | None:
 def _read_cpu_ticks() -> tuple[int, int]:
     """Return how many clock ticks the host's processors have been busy since boot, and how many have passed in all."""
     with open("/proc/stat") as file:
+        # The first line has the sums for all processors. `others` are irq, softirq and steal.
         user, nice, system, idle, waiting, *others = map(int, file.readline().split()[1:9])
     busy = user + nice + system + sum(others)
     return busy, busy + idle + waiting

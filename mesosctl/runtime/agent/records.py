@@ -62,6 +62,7 @@ class ExecutorAddress(msgspec.Struct, frozen=True):
     """The libprocess address of an executor that uses libmesos' driver, and whether it uses TLS. It is checkpointed."""
 
     pid: str = msgspec.field(name="pid")
+    """A libprocess id such as `executor(1)@10.0.0.5:40123`, not the id of a Unix process."""
     secure: bool = msgspec.field(name="secure")
 
 
@@ -90,7 +91,7 @@ class Ending:
     reason: TaskStatus.Reason
     message: str
     resources: tuple[Resource, ...] = ()
-    """How much of a resource was in use when its limit was exceeded."""
+    """If a limit was exceeded: how much of that resource was in use."""
     labels: Labels | None = None
 
     @property
@@ -114,6 +115,7 @@ class ExecutorRecord:
     container_id: str
     directory: str
     user: str | None
+    """The user that the executor runs as, or None for the agent's own user."""
     is_command: bool
     """Whether this is the command executor, which the agent creates for a single task.
 
@@ -125,9 +127,12 @@ class ExecutorRecord:
     state: ExecutorState = ExecutorState.REGISTERING
     pid: int | None = None
     started: int | None = None
-    """The start time of its process (see `start_time`). Set only if the previous agent process launched it."""
+    """The start time of the executor's process, which guards against a reused pid.
+
+    It is set only if the previous agent process launched the executor.
+    """
     address: ExecutorAddress | None = None
-    """Set if it uses libmesos' driver."""
+    """Set if the executor uses libmesos' driver."""
     queued: dict[str, TaskRecord] = field(default_factory=dict)
     """Tasks that are not delivered to the executor yet."""
     batches: list[tuple[tuple[str, ...], bool]] = field(default_factory=list)
@@ -230,12 +235,12 @@ class FrameworkRecord:
 
     @property
     def dropped_state(self) -> TaskState:
-        """The state of a task that never reached its executor."""
+        """The state to report for a task that never reached its executor."""
         return TaskState.TASK_DROPPED if self._has_capability(_Capability.PARTITION_AWARE) else TaskState.TASK_LOST
 
     @property
     def gone_state(self) -> TaskState:
-        """The state of a task that has ended together with its host."""
+        """The state to report for a task that has ended together with its host."""
         return TaskState.TASK_GONE if self._has_capability(_Capability.PARTITION_AWARE) else TaskState.TASK_LOST
 
     @property
@@ -250,8 +255,8 @@ class FrameworkRecord:
 def app_of(executor: ExecutorRecord) -> str | None:
     """Return the id of the Marathon app or pod that runs in an executor's container, or None.
 
-    The id is taken from the variable MARATHON_APP_ID. Other frameworks may pass that variable on by accident, so it
-    counts only if the task's id also begins with it, as in Marathon's tasks.
+    The id is taken from the variable MARATHON_APP_ID. Other frameworks may pass that variable on by accident, so the
+    variable counts only if it matches the task's id. The ids of the tasks of `/shop/web` begin with `shop_web.`.
     """
     task = next(chain(executor.tasks(), executor.terminated.values(), executor.completed), None)
     command = task and (task.info.command or executor.info.command)

@@ -29,8 +29,9 @@ def sandbox_path(work_dir: str, agent_id: str, framework_id: str, executor_id: s
 def create_sandbox(path: str, owner: str | None, *, shielded: bool = False) -> None:
     """Create a sandbox, owned by the user `owner` if one is given, and point the link `latest` at it.
 
-    With `shielded`, its parent folder is closed to everybody but the agent. Then no user of the host can reach the
-    sandbox, even if the task changes the sandbox's own mode. Raises OSError, and LookupError if there is no such user.
+    With `shielded`, the sandbox's parent folder is closed to everybody but the agent. Then no user of the host can
+    reach the sandbox, even if the task changes the sandbox's own mode. Raises OSError, and LookupError if there is no
+    such user.
     """
     directory = Path(path)
     directory.mkdir(parents=True)
@@ -68,7 +69,7 @@ def directory_within(sandbox: str, path: Path, owner: str | None = None) -> Iter
 
 
 def link_within(sandbox: str, link: Path, target: Path | str) -> None:
-    """Create a symbolic link below a sandbox, unless it is there. Raises OSError."""
+    """Create a symbolic link below a sandbox, unless the same link exists already. Raises OSError."""
     with directory_within(sandbox, link.parent) as directory:
         opened = directory / link.name
         if not (opened.is_symlink() and opened.readlink() == Path(target)):

@@ -58,7 +58,10 @@ class Sandbox:
 
     @property
     def is_of_probe(self) -> bool:
-        """Whether it belongs to a test task of `mesosctl doctor` or `verify`. Those are deleted without delay."""
+        """Whether this is the sandbox of a "probe", a test task of `mesosctl doctor` or `verify`.
+
+        Such sandboxes are deleted without delay.
+        """
         return self.executor_id.startswith(probe_names.EXECUTOR_PREFIX)
 
 
@@ -69,7 +72,7 @@ def mark_ended(directory: str) -> None:
 
 
 class SandboxGc:
-    """Deletes expired sandboxes, and offers the others to the garbage collector as an `Owner` (see `garbage.py`)."""
+    """Deletes expired sandboxes, and lists the others for the garbage collector (`list_places` and `list_garbage`)."""
 
     def __init__(self, work_dir: str, delay: float, clock: Clock, registry: TaskRegistry, store: Store) -> None:
         """`delay` is `gc_delay`, in seconds. The sandboxes of containers that are in `registry` are never deleted."""
@@ -189,7 +192,7 @@ class SandboxGc:
         """After a sandbox was deleted, delete its parent folders if they are empty, and the matching checkpoints.
 
         If the last sandbox of an executor, a framework or an earlier agent id is gone, their whole checkpoint is
-        deleted. Otherwise only that of the one run is.
+        deleted. Otherwise only the checkpoint of this one container (a "run") is deleted.
         """
         latest = sandbox.path.parent / LATEST_RUN
         if latest.is_symlink() and not latest.exists():

@@ -80,7 +80,8 @@ class SecretFiles:
                 self.remove(name)
 
     def _folder(self, name: str) -> str:
-        # The underscore keeps an id that consists only of dots from naming its parent's folder.
+        # Each dot begins the folder of a nested container. The underscore keeps that folder's name from being empty, so
+        # an id that consists only of dots cannot name its parent's folder.
         return f"{self._root}/{name.replace('.', '/_')}"
 
 

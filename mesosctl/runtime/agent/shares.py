@@ -15,7 +15,7 @@ from mesosctl.runtime.agent.records import ExecutorRecord, app_of
 FETCHES, PULLS = 16, 2
 """How many fetches and image pulls one app may run at once.
 
-Docker downloads only three layers at a time, for all images together.
+`PULLS` is low, because Docker downloads only three layers at a time, for all images together.
 """
 
 

@@ -33,8 +33,9 @@ log = logging.getLogger(__name__)
 
 RESCUED = Path("volumes", "rescued")
 _COPYING = "copying"
-"""The name of a marker file beside the rescued data. It says that the volume holds an unfinished copy, which may be
-overwritten.
+"""The name of a marker file beside the rescued data.
+
+The marker says that the volume holds an unfinished copy, which may be overwritten.
 """
 _copy_lock = threading.Lock()
 """Prevents two copies at once. A launch that has timed out leaves its copy running in a thread."""
@@ -106,8 +107,8 @@ def _find_stranded_directory(use: _LastUse) -> Path | None:
     if not (was_mounted and _is_directory(directory) and os.listdir(directory)):
         return None
 
-    # The directory counts only if it was written to after the task started. Since 0.3 the task cannot see it, and any
-    # files in it were put there by the fetcher before the start.
+    # The directory counts only if it was written to after the task started. A task of release 0.3 or later cannot see
+    # the directory, and any files in it were downloaded there before the task started.
     started = use.task.statuses[0].timestamp or 0.0
     return directory if any(changed > started for changed in _list_write_times(directory)) else None
 
@@ -126,8 +127,8 @@ def _list_write_times(directory: Path) -> Iterator[float]:
 def _move_out_of_sandbox(work_dir: str, volume: Resource, directory: Path) -> None:
     """Move a stranded directory to `volumes/rescued`.
 
-    If the volume is empty, the data waits there to become its content. Otherwise it is put under another name, for an
-    operator.
+    If the volume is empty, the data waits in `volumes/rescued` to become the volume's content. Otherwise the data is
+    put under another name, for an operator.
     """
     Path(work_dir, RESCUED).mkdir(mode=0o700, parents=True, exist_ok=True)
     data = _rescued_data_path(work_dir, volume)
@@ -167,7 +168,7 @@ def _move_into_volume(work_dir: str, volume: Resource) -> bool:
 
 
 def _copy_into_volume(work_dir: str, volume: Resource) -> None:
-    """Copy a volume's rescued data into it, and then delete the original. Raises OSError.
+    """Copy a volume's rescued data into the volume, and then delete the original. Raises OSError.
 
     An interrupted copy is simply repeated. Any other content in the volume is an error.
     """

@@ -1,10 +1,11 @@
 """Keeps the records of an agent's frameworks, executors and tasks, and applies every change of a task's state.
 
 Each change is checkpointed, counted for the metrics, and sent to the scheduler as a reliable status update
-(`updates.py`). The `Agent` in `core.py` decides which changes to make.
+(`updates.py`). The `Agent` in `core.py` decides which changes to make. For a status that the agent creates itself, it
+passes an `Ending`, which is a reason and a message.
 
 An executor is "retired" to its framework's history once its container is gone and all updates of its tasks have been
-acknowledged. A framework is retired once it has no executors left.
+acknowledged. A framework is retired once it has no executors left. What has been retired is called "completed".
 """
 
 from __future__ import annotations
@@ -62,7 +63,8 @@ class TaskRegistry:
     def add_or_update_framework(self, info: FrameworkInfo) -> FrameworkRecord:
         """Return the record of a framework, after creating it or updating its info.
 
-        A framework that is being shut down is not updated. One that had been retired gets its history back.
+        A framework that is being shut down is not updated. A framework that had been retired gets its completed
+        executors back.
         """
         assert info.id is not None
         framework = self.frameworks.get(info.id.value)
@@ -178,7 +180,9 @@ class TaskRegistry:
     def end_task(
         self, framework: FrameworkRecord, executor: ExecutorRecord, task: TaskRecord, state: TaskState, ending: Ending
     ) -> None:
-        """Record a status that the agent creates itself, usually a terminal one, instead of the task's executor."""
+        """Record a status that comes from the agent itself, and not from the task's executor. It is usually
+        terminal.
+        """
         self.record_status(framework, executor, task, self._make_agent_status(task.info, state, ending))
 
     def drop_undelivered_tasks(
@@ -238,7 +242,10 @@ class TaskRegistry:
         self.retire_framework_if_idle(framework)
 
     def retire_framework_if_idle(self, framework: FrameworkRecord) -> None:
-        """Retire a framework if it has no executors. That of mesosctl's own test tasks is not kept in the history."""
+        """Retire a framework if it has no executors.
+
+        The framework of the test tasks of `mesosctl doctor` and `verify` is not kept in the history.
+        """
         if not framework.executors and framework.id in self.frameworks:
             del self.frameworks[framework.id]
             if framework.info.name == probe_names.FRAMEWORK:
@@ -299,5 +306,6 @@ def _adjust_for_host_shutdown(status: TaskStatus, framework: FrameworkRecord) ->
         return status
 
     message = f"The host is shutting down: {status.message}" if status.message else "The host is shutting down"
-    # An existing reason is kept, because Marathon concludes from that of a failed launch that a volume is untouched.
+    # An existing reason is kept. If it says that the launch failed, Marathon concludes that the task's volume is
+    # untouched.
     return replace(status, message=message, reason=status.reason or TaskStatus.Reason.REASON_AGENT_DRAINING)

@@ -1,8 +1,8 @@
 """Makes and checks the tokens with which executors authenticate to their agent.
 
 They are JSON web tokens (RFC 7519) with HS256, like those of Apache Mesos. The claims `fid`, `eid` and `cid` name the
-framework, the executor and its container. The executor finds its token in `MESOS_EXECUTOR_AUTHENTICATION_TOKEN`. It is
-valid as long as the agent knows the container.
+framework, the executor and its container. The executor finds its token in `MESOS_EXECUTOR_AUTHENTICATION_TOKEN`. A
+token is valid as long as the agent knows the container.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from base64 import urlsafe_b64decode, urlsafe_b64encode
 from mesosctl.runtime.http.authentication import Principal
 
 PROCESS = "slave(1)"
-"""The name of the agent's process in libmesos' protocol."""
+"""The agent's name in libprocess, the protocol of libmesos. There, each recipient of messages is called a process."""
 
 _HEADER = {"alg": "HS256", "typ": "JWT"}
 
