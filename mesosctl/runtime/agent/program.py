@@ -120,14 +120,15 @@ async def run(flags: AgentFlags) -> None:
         acls=flags.acls,
     )
 
-    for warning in tls_settings.warnings if tls_settings else ():
-        log.warning("%s", warning)
+    if tls_settings:
+        for warning in tls_settings.warnings:
+            log.warning("%s", warning)
     try:
         write_tls_file(flags.work_dir, os.environ)
     except OSError as error:  # the disk may be full, and the agent makes room only later
         log.warning("Cannot pass the changed TLS settings to running executors: %s", error)
 
-    journal = Journal(flags.work_dir, _abort)
+    journal = Journal(flags.work_dir, _abort)  # writes the checkpoint
 
     def make_agent(effects: AgentEffects) -> Agent:
         return Agent(info, settings, clock, WriteAheadEffects(effects, journal), journal)
@@ -138,10 +139,10 @@ async def run(flags: AgentFlags) -> None:
             flags.registration_backoff_factor,
             agent,
             clock,
-            flags.zk_session_timeout,
-            make_master_headers(flags),
-            tls_settings.client if tls_settings else None,
-            auth.delegation_key,
+            session_timeout=flags.zk_session_timeout,
+            headers=make_master_headers(flags),
+            tls=tls_settings.client if tls_settings else None,
+            delegation_key=auth.delegation_key,
         )
 
     # Create the agent, its containers, and the parts that free disk space.
@@ -153,7 +154,7 @@ async def run(flags: AgentFlags) -> None:
     api = ExecutorApi(agent, streams)
     sandboxes = SandboxGc(flags.work_dir, flags.gc_delay, clock, agent.registry, journal)
     collector.watch(sandboxes, volumes, LocalCopies(flags.work_dir, lambda: agent.checkpointed))
-    reserve = Reserve(flags.work_dir)
+    reserve = Reserve(flags.work_dir)  # disk space that is held back for the checkpoint
     recovery_metrics: dict[str, float] = {}
 
     def metrics() -> dict[str, float]:
@@ -161,11 +162,12 @@ async def run(flags: AgentFlags) -> None:
 
     # Start the HTTP server. The gate rejects or delays requests until the agent has recovered.
     gate = RecoveryGate(PREFIX)
-    usage, sessions = containers.usage, containers.docker_sessions
-    app = create_application(
-        PREFIX, make_routes(agent, api, nested, volumes, flags, address, clock, usage, metrics, sessions)
+    routes = make_routes(
+        agent, api, nested, volumes, flags, address, clock, containers.usage, metrics, containers.docker_sessions
     )
+    app = create_application(PREFIX, routes)
     browsers = BrowserCheck((address.hostname,), flags.browser_hosts)
+    # An executor on this host can also be recognized by its TCP connection, without a token.
     own_executors = OwnExecutors(agent)
     auth.by_connection = own_executors.identify_caller
     # The gate comes before authentication, which needs to know the recovered executors.
@@ -184,14 +186,19 @@ async def run(flags: AgentFlags) -> None:
         requires_tokens=Access.EXECUTOR in auth.required,
         audit=audit,
     )
-    port = address.listen_port
     connections = Connections(
         ConnectionLimits.from_flags(flags),
         needs_login=bool(auth.required),
         checks_executors=Access.EXECUTOR in auth.required,
     )
     runner = await serve(
-        app, address.listen_ip, port, tls_settings, drivers.receive, own_executors.is_from_executor, connections
+        app,
+        address.listen_ip,
+        address.listen_port,
+        tls_settings,
+        receive=drivers.receive,
+        may_be_plain=own_executors.is_from_executor,
+        connections=connections,
     )
     log.info("Agent is listening on %s:%d with %s", address.listen_ip, address.listen_port, info.hostname)
 
@@ -231,8 +238,8 @@ async def run(flags: AgentFlags) -> None:
         journal.close()
 
 
-def _is_certificate_out_of_date(secure: Tls | None, address: ServerAddress) -> bool:
-    return secure is not None and is_out_of_date(secure, secure.client.name(address.hostname) or address.ip)
+def _is_certificate_out_of_date(tls: Tls | None, address: ServerAddress) -> bool:
+    return tls is not None and is_out_of_date(tls, tls.client.name(address.hostname) or address.ip)
 
 
 async def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve, collector: Collector) -> RecoveredState:
@@ -269,7 +276,7 @@ async def _serve(
     If the master refuses the agent, destroy all containers, give up the agent's id, and raise AgentRefusedError.
     """
     connection = asyncio.create_task(connect(agent, containers.master))
-    chores = [keep_running(chore) for chore in loops]
+    background_tasks = [keep_running(run_loop) for run_loop in loops]
 
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -277,7 +284,7 @@ async def _serve(
     loop.add_signal_handler(signal.SIGUSR1, _leave, flags, containers, connection)
 
     def stop_tasks() -> None:
-        chores.append(start_essential(_stop_tasks(agent, containers, connection)))
+        background_tasks.append(start_essential(_stop_tasks(agent, containers, connection)))
 
     loop.add_signal_handler(signal.SIGUSR2, stop_tasks)
     if flags.recover == SHUTDOWN:
@@ -291,8 +298,8 @@ async def _serve(
         forget_agent_id(flags.work_dir)
         raise
     finally:
-        for chore in chores:
-            chore.cancel()
+        for task in background_tasks:
+            task.cancel()
 
 
 async def connect(agent: Agent, master: MasterLink) -> None:
@@ -335,7 +342,7 @@ def _leave(flags: AgentFlags, containers: Containers, connection: asyncio.Task[N
     containers.master.send(agent_protocol.Unregister())
     containers.destroy_all()
     forget_agent_id(flags.work_dir)
-    asyncio.get_running_loop().call_later(1.0, connection.cancel)
+    asyncio.get_running_loop().call_later(1.0, connection.cancel)  # leaves a second for sending the message
 
 
 def _abort(error: Exception) -> None:

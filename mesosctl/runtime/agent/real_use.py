@@ -34,44 +34,51 @@ async def measure_usage(
     With `containers`, the result also lists the container of each executor that the caller may see, and the containers
     nested directly in those. Only the nested ones have a `container_id`.
     """
-    executors = {
-        record.container_id: record
-        for record in list_running_executors(agent)
-        if containers and may_view_container(agent, permit, record)
-    }
-    inner = [child for child in nested.running() if child.id.parent and child.id.parent.value in executors]
+    executors: dict[str, ExecutorRecord] = {}
+    if containers:
+        for record in list_running_executors(agent):
+            if may_view_container(agent, permit, record):
+                executors[record.container_id] = record
+    nested_containers = [child for child in nested.running() if child.id.parent and child.id.parent.value in executors]
 
     async def take_sample() -> tuple[float, tuple[int, int], Mapping[str, ResourceStatistics]]:
         """Return the current time, the host's CPU ticks, and the statistics of each container."""
         now, ticks = time.monotonic(), _read_cpu_ticks()
-        used = await asyncio.to_thread(nested.usage, inner)
+        used = await asyncio.to_thread(nested.usage, nested_containers)
         return now, ticks, used | dict(await usage(list(executors.values())))
 
     began, (busy_before, all_before), before = await take_sample()
     await asyncio.sleep(_INTERVAL)
-    ended, (busy, all_ticks), after = await take_sample()
+    ended, (busy_after, all_after), after = await take_sample()
 
     def describe_container(executor: ExecutorRecord, container: str) -> Json:
-        first, last = _cpu_seconds(before.get(container)), _cpu_seconds(used := after.get(container))
+        used = after.get(container)
+        cpu_before, cpu_after = _cpu_seconds(before.get(container)), _cpu_seconds(used)
+        cpus_used = None
+        if cpu_before is not None and cpu_after is not None:
+            cpus_used = max(cpu_after - cpu_before, 0) / (ended - began)
+
         return {
             "framework_id": executor.info.framework_id and executor.info.framework_id.value,
             "executor_id": executor.id,
             "container_id": None if container == executor.container_id else container,
-            "cpus": None if first is None or last is None else max(last - first, 0) / (ended - began),
-            "mem_bytes": used and _estimate_task_memory(executor, used),
-            "disk_bytes": used and used.disk_used_bytes,
+            "cpus": cpus_used,
+            "mem_bytes": _estimate_task_memory(executor, used) if used else None,
+            "disk_bytes": used.disk_used_bytes if used else None,
         }
 
-    cpus, memory, disk = os.cpu_count() or 1, _read_meminfo(), shutil.disk_usage(work_dir)
+    cpus = os.cpu_count() or 1
+    memory = _read_meminfo()
+    disk = shutil.disk_usage(work_dir)
     return {
-        "cpus": {"used": cpus * (busy - busy_before) / max(all_ticks - all_before, 1), "total": cpus},
+        "cpus": {"used": cpus * (busy_after - busy_before) / max(all_after - all_before, 1), "total": cpus},
         "mem_bytes": {"used": memory["MemTotal"] - memory["MemAvailable"], "total": memory["MemTotal"]},
         "disk_bytes": {"used": disk.used, "total": disk.used + disk.free},
         "containers": [
             *(describe_container(executor, container) for container, executor in executors.items()),
             *(
                 describe_container(executors[child.id.parent.value], child.id.value)
-                for child in inner
+                for child in nested_containers
                 if child.id.parent
             ),
         ],
@@ -90,8 +97,8 @@ def _estimate_task_memory(executor: ExecutorRecord, used: ResourceStatistics) ->
     # command executor. Subtract the executor's memory, because it shares most of its pages with other executors.
     if executor.is_command and used.mem_rss_bytes and used.mem_total_bytes is None:
         with suppress(OSError):
-            pages = int(Path(f"/proc/{executor.pid}/statm").read_text().split()[1])
-            return max(used.mem_rss_bytes - pages * os.sysconf("SC_PAGE_SIZE"), 0)
+            resident_pages = int(Path(f"/proc/{executor.pid}/statm").read_text().split()[1])
+            return max(used.mem_rss_bytes - resident_pages * os.sysconf("SC_PAGE_SIZE"), 0)
     return used.mem_rss_bytes
 
 

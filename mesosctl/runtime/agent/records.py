@@ -182,8 +182,11 @@ class ExecutorRecord:
 
     def user_of(self, task: TaskRecord) -> str | None:
         """Return the user that a task runs as, or None for the agent's own user."""
-        named = task.info.command.user if task.info.command and self.user and not self.is_command else None
-        return named or self.user
+        # A task can choose its own user only if the agent switches users at all. The command executor already runs as
+        # the user of its task.
+        if task.info.command and self.user and not self.is_command:
+            return task.info.command.user or self.user
+        return self.user
 
     def enqueue(self, tasks: tuple[TaskInfo, ...], *, group: bool) -> None:
         self.queued |= {task.task_id.value: TaskRecord(task) for task in tasks}
@@ -192,18 +195,19 @@ class ExecutorRecord:
     def dequeue(self) -> Iterator[tuple[list[TaskRecord], bool]]:
         """Move the queued tasks to `launched`. Yields each batch to deliver, and whether it is a task group."""
         batches, self.batches = self.batches, []
-        for names, is_group in batches:
-            tasks = [self.queued.pop(name) for name in names]
+        for task_ids, is_group in batches:
+            tasks = [self.queued.pop(task_id) for task_id in task_ids]
             self.launched |= {task.id: task for task in tasks}
             yield tasks, is_group
 
     def unqueue(self, task_id: str) -> list[TaskRecord]:
         """Remove and return a queued task and the rest of its task group. The list is empty if it is not queued."""
-        batch = next((batch for batch in self.batches if task_id in batch[0]), None)
-        if batch is None:
-            return []
-        self.batches.remove(batch)
-        return [self.queued.pop(name) for name in batch[0]]
+        for batch in self.batches:
+            task_ids, _ = batch
+            if task_id in task_ids:
+                self.batches.remove(batch)
+                return [self.queued.pop(queued_id) for queued_id in task_ids]
+        return []
 
     def find(self, task_id: str) -> TaskRecord | None:
         return self.queued.get(task_id) or self.launched.get(task_id) or self.terminated.get(task_id)
@@ -259,8 +263,10 @@ def app_of(executor: ExecutorRecord) -> str | None:
     variable counts only if it matches the task's id. The ids of the tasks of `/shop/web` begin with `shop_web.`.
     """
     task = next(chain(executor.tasks(), executor.terminated.values(), executor.completed), None)
-    command = task and (task.info.command or executor.info.command)
-    if task is None or not command or command.environment is None:
+    if task is None:
+        return None
+    command = task.info.command or executor.info.command
+    if not command or command.environment is None:
         return None
 
     app_id = next(

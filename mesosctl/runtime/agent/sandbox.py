@@ -39,8 +39,8 @@ def create_sandbox(path: str, owner: str | None, *, shielded: bool = False) -> N
     if shielded:
         directory.parent.chmod(0o700)
     if owner is not None:
-        entry = look_up_account(owner)
-        os.chown(directory, entry.pw_uid, entry.pw_gid)
+        account = look_up_account(owner)
+        os.chown(directory, account.pw_uid, account.pw_gid)
 
     link = directory.parent / f".{LATEST}.{directory.name}"
     link.symlink_to(directory)
@@ -71,15 +71,15 @@ def directory_within(sandbox: str, path: Path, owner: str | None = None) -> Iter
 def link_within(sandbox: str, link: Path, target: Path | str) -> None:
     """Create a symbolic link below a sandbox, unless the same link exists already. Raises OSError."""
     with directory_within(sandbox, link.parent) as directory:
-        opened = directory / link.name
-        if not (opened.is_symlink() and opened.readlink() == Path(target)):
-            opened.symlink_to(target)
+        safe_path = directory / link.name
+        if not (safe_path.is_symlink() and safe_path.readlink() == Path(target)):
+            safe_path.symlink_to(target)
 
 
 def open_output(directory: str, name: str, owner: str | None) -> BinaryIO:
     """Open a file for the output of a task, owned by the user `owner`. Raises OSError and LookupError."""
-    entry = None if owner is None else look_up_account(owner)
+    account = None if owner is None else look_up_account(owner)
     file = os.fdopen(open_in_sandbox(directory, name, os.O_WRONLY | os.O_APPEND | os.O_CREAT), "ab")
-    if entry is not None:
-        os.fchown(file.fileno(), entry.pw_uid, entry.pw_gid)
+    if account is not None:
+        os.fchown(file.fileno(), account.pw_uid, account.pw_gid)
     return file

@@ -82,7 +82,7 @@ class SandboxGc:
         self._registry = registry
         self._store = store
         self._removing = asyncio.Lock()
-        self._removed = self._failed = self._pending = 0
+        self._removed = self._failed = self._pending = 0  # counts for the metrics
         self.has_recovered = False
         """Whether the registry knows the containers of the previous agent."""
 
@@ -131,12 +131,15 @@ class SandboxGc:
         else:
             ended, remove = await asyncio.to_thread(self._find_abandoned_sandboxes), _empty_sandbox
 
-        recent_since, places = self._clock.now() - _RECENT_SECONDS, await self.list_places()
-        return [
-            Garbage(kind, str(sandbox.path), places, partial(remove, sandbox), partial(measure_tree, sandbox.path))
-            for sandbox in sorted(ended, key=ended.__getitem__)
-            if kind is (Kind.RECENT_SANDBOX if ended[sandbox] > recent_since else Kind.OLD_SANDBOX)
-        ]
+        recent_since = self._clock.now() - _RECENT_SECONDS
+        places = await self.list_places()
+        garbage: list[Garbage] = []
+        for sandbox in sorted(ended, key=lambda sandbox: ended[sandbox]):
+            sandbox_kind = Kind.RECENT_SANDBOX if ended[sandbox] > recent_since else Kind.OLD_SANDBOX
+            if sandbox_kind is kind:
+                measure = partial(measure_tree, sandbox.path)
+                garbage.append(Garbage(kind, str(sandbox.path), places, partial(remove, sandbox), measure))
+        return garbage
 
     def _directory(self) -> Path:
         """Return the folder that holds all sandboxes, which may be a separate file system from the work directory."""
@@ -198,9 +201,10 @@ class SandboxGc:
         if latest.is_symlink() and not latest.exists():
             latest.unlink()
 
-        # parents[1] is the executor's folder, parents[3] the framework's, and parents[5] the agent's.
+        parents = list(sandbox.path.parents)[:6]  # up to the agent's folder
+        _, executor_directory, _, framework_directory, _, agent_directory = parents
         removed = {sandbox.path}
-        for folder in list(sandbox.path.parents)[:6]:
+        for folder in parents:
             try:
                 folder.rmdir()
             except OSError:
@@ -209,19 +213,21 @@ class SandboxGc:
 
         # The store manages only the checkpoint of the current agent id. That of an earlier id is deleted directly.
         meta = self._work_dir / META
-        if sandbox.agent_id != os.path.basename(os.path.realpath(meta / LATEST)):
-            if sandbox.path.parents[5] in removed:
+        current_agent_id = os.path.basename(os.path.realpath(meta / LATEST))
+        if sandbox.agent_id != current_agent_id:
+            if agent_directory in removed:
                 delete_tree(meta / "slaves" / sandbox.agent_id)
             return
 
+        # A framework or an executor that is active again keeps its checkpoint.
         framework = self._registry.frameworks.get(sandbox.framework_id)
-        checkpoints = run_folder(sandbox.framework_id, sandbox.executor_id, sandbox.container_id)
-        if framework is None and sandbox.path.parents[3] in removed:
+        is_executor_active = framework is not None and sandbox.executor_id in framework.executors
+        if framework is None and framework_directory in removed:
             checkpoints = framework_folder(sandbox.framework_id)
-        elif sandbox.path.parents[1] in removed and (
-            framework is None or sandbox.executor_id not in framework.executors
-        ):
+        elif not is_executor_active and executor_directory in removed:
             checkpoints = executor_folder(sandbox.framework_id, sandbox.executor_id)
+        else:
+            checkpoints = run_folder(sandbox.framework_id, sandbox.executor_id, sandbox.container_id)
         self._store.remove(checkpoints)
 
 
@@ -244,5 +250,6 @@ def _refuse_mounts(path: Path) -> None:
     """Raise OSError if a file system is mounted below a path (see proc(5), mountinfo)."""
     prefix = f"{path.resolve()}/".encode().replace(b" ", b"\\040")  # the table writes a space in octal
     with open("/proc/self/mountinfo", "rb") as file:
-        if any(line.split(b" ")[4].startswith(prefix) for line in file):
+        mount_points = (line.split(b" ")[4] for line in file)
+        if any(mount_point.startswith(prefix) for mount_point in mount_points):
             raise OSError("something is mounted in it")

@@ -32,11 +32,10 @@ class SecretFiles:
     """
 
     def __init__(self, work_dir: str, runtime_dir: str | None = None) -> None:
-        self._root = (
-            os.path.join(runtime_dir, "secrets", agent_key(work_dir))
-            if runtime_dir and os.geteuid() == 0
-            else os.path.abspath(os.path.join(work_dir, "secrets"))
-        )
+        if runtime_dir and os.geteuid() == 0:
+            self._root = os.path.join(runtime_dir, "secrets", agent_key(work_dir))  # a hash that identifies this agent
+        else:
+            self._root = os.path.abspath(os.path.join(work_dir, "secrets"))
 
     def write(
         self, name: str, container: ContainerInfo | None, user: str | None, *, for_docker: bool = False
@@ -47,8 +46,9 @@ class SecretFiles:
         are then readable by everybody, but lie in a folder that only the agent's user can enter. Raises OSError,
         LookupError and ValueError.
         """
+        secret_volumes = filter(is_secret, container.volumes if container else ())
         files = {}
-        for number, volume in enumerate(filter(is_secret, container.volumes) if container else ()):
+        for number, volume in enumerate(secret_volumes):
             assert volume.source is not None
             data = secret_data(volume.source.secret, f"The volume at '{volume.container_path}'")
 
@@ -71,7 +71,7 @@ class SecretFiles:
         if os.path.isdir(folder := self._folder(name)):
             with suppress(OSError):
                 delete_tree(folder)
-                os.rmdir(self._root)
+                os.rmdir(self._root)  # fails unless that was the last container
 
     def remove_others(self, container_ids: Collection[str]) -> None:
         """Remove the secret files of all top-level containers except these."""

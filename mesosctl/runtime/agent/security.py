@@ -44,8 +44,10 @@ def configure_authentication(flags: AgentFlags, tokens: Tokens | None) -> Authen
         log.warning("Executors of task groups cannot start their tasks: give them tokens with --jwt_secret_key")
     if flags.authenticate_http_executors and tokens is None:
         raise ValueError("Missing `--jwt_secret_key` flag: `--authenticate_http_executors` asks for tokens")
-    is_implied = flags.authenticate_http_executors is None and tokens and Access.WRITE in required
-    if flags.authenticate_http_executors or is_implied:
+    executors_need_tokens = flags.authenticate_http_executors
+    if executors_need_tokens is None:
+        executors_need_tokens = tokens is not None and Access.WRITE in required
+    if executors_need_tokens:
         required.add(Access.EXECUTOR)
 
     return Authentication("agent", "/slave(1)", required, logins, flags.acls, tokens)

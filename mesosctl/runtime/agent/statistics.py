@@ -35,12 +35,13 @@ class SharedUsage:
         self._usage = usage
         self._clock = clock
         self._covered: frozenset[str] = frozenset()
+        """The ids of the containers that `_reading` is about."""
         self._reading: asyncio.Task[Mapping[str, ResourceStatistics]] | None = None
 
     async def __call__(self, executors: Sequence[ExecutorRecord]) -> Mapping[str, ResourceStatistics]:
         """Return the usage of these executors. A reading in progress is reused if it covers all of them."""
         container_ids = frozenset(executor.container_id for executor in executors)
-        if self._reading is None or self._reading.done() or not container_ids <= self._covered:
+        if self._reading is None or self._reading.done() or not container_ids.issubset(self._covered):
             self._covered = container_ids
             self._reading = asyncio.create_task(self._read(executors))
         return await asyncio.shield(self._reading)  # a caller that is cancelled must not cancel it for the others

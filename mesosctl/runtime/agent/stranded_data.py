@@ -78,31 +78,39 @@ def deliver(work_dir: str, resources: Iterable[Resource]) -> None:
 
 def _find_last_uses(state: RecoveredState) -> Iterable[_LastUse]:
     """Return the most recent use of each persistent volume that still exists."""
-    existing = set(map(volume_key, filter(is_volume, state.resources)))
-    runs = sorted(
-        (run for framework in state.frameworks for run in framework.runs), key=lambda run: run.run.launched_at
-    )
+    existing_keys = {volume_key(resource) for resource in state.resources if is_volume(resource)}
+    # A "run" is one container of an executor. Its attribute `run` has the details that were checkpointed.
+    runs = [run for framework in state.frameworks for run in framework.runs]
+    runs.sort(key=lambda run: run.run.launched_at)
+
     uses = (
         _LastUse(volume, task, run.run.directory)
         for run in runs
         for task in run.tasks
         for volume in filter(is_volume, task.info.resources)
     )
-    return {volume_key(use.volume): use for use in uses if volume_key(use.volume) in existing}.values()
+    # A later use of a volume replaces an earlier one.
+    last_uses = {volume_key(use.volume): use for use in uses if volume_key(use.volume) in existing_keys}
+    return last_uses.values()
 
 
 def _find_stranded_directory(use: _LastUse) -> Path | None:
     """Return the directory in the sandbox that a Docker task wrote to instead of its volume, or None."""
     container, disk = use.task.info.container, use.volume.disk
-    if not (container and runs_in_docker(container) and disk and disk.volume and use.task.statuses):
+    if not (container and runs_in_docker(container)):
+        return None
+    if not (disk and disk.volume):
+        return None
+    if not use.task.statuses:  # the task never started
         return None
 
+    # The volume's path in the container must be a plain name, which is then also a name in the sandbox.
     name = PurePosixPath(disk.volume.container_path)
-    mounted = (PurePosixPath(volume.host_path) for volume in container.volumes if volume.host_path)
     if name.is_absolute() or len(name.parts) != 1 or name.name == "..":
         return None
 
     directory = Path(use.sandbox, name)
+    mounted = (PurePosixPath(volume.host_path) for volume in container.volumes if volume.host_path)
     was_mounted = any(path.is_relative_to(name) for path in mounted)
     if not (was_mounted and _is_directory(directory) and os.listdir(directory)):
         return None
@@ -159,7 +167,7 @@ def _move_into_volume(work_dir: str, volume: Resource) -> bool:
     try:
         data.rename(volume_path(work_dir, volume))
     except OSError as error:
-        if error.errno not in (errno.EXDEV, errno.EBUSY):
+        if error.errno not in (errno.EXDEV, errno.EBUSY):  # another file system, or a mount point
             raise
         log.warning("The data in %s will be copied to their volume before its next task starts", data)
         return False
@@ -200,4 +208,4 @@ def _is_directory(path: Path) -> bool:
 
 
 def _is_empty(volume: Path) -> bool:
-    return not set(os.listdir(volume)) - {"lost+found"}
+    return all(name == "lost+found" for name in os.listdir(volume))

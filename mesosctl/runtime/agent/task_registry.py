@@ -69,9 +69,9 @@ class TaskRegistry:
         assert info.id is not None
         framework = self.frameworks.get(info.id.value)
         if framework is None:
-            before = self.completed_frameworks.pop(info.id.value, None)
+            retired = self.completed_frameworks.pop(info.id.value, None)
             framework = FrameworkRecord(
-                info, before.completed if before else deque(maxlen=self._max_completed_executors)
+                info, retired.completed if retired else deque(maxlen=self._max_completed_executors)
             )
             self.frameworks[framework.id] = framework
             self._checkpoint.write_framework(info)
@@ -175,7 +175,7 @@ class TaskRegistry:
             executor.queued.pop(task.id, None)
             executor.launched.pop(task.id, None)
             executor.terminated[task.id] = task
-            self.counters[status.state.lower().replace("task_", "tasks_")] += 1
+            self.counters[status.state.lower().replace("task_", "tasks_")] += 1  # such as `tasks_failed`
 
     def end_task(
         self, framework: FrameworkRecord, executor: ExecutorRecord, task: TaskRecord, state: TaskState, ending: Ending
@@ -252,7 +252,8 @@ class TaskRegistry:
                 return
             self.completed_frameworks[framework.id] = framework
             if len(self.completed_frameworks) > MAX_COMPLETED_FRAMEWORKS:
-                del self.completed_frameworks[next(iter(self.completed_frameworks))]
+                oldest_id = next(iter(self.completed_frameworks))
+                del self.completed_frameworks[oldest_id]
 
     def _end_unreported(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
         """Complete the tasks of a framework that was shut down, without status updates, since nobody waits for them."""
