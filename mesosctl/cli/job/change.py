@@ -1,6 +1,9 @@
 """The commands `mesosctl job apply` and `mesosctl job destroy`, which change the jobs that Marathon stores.
 
 They only parse their arguments. The work is done in `operations/apps/jobs.py`, and `cli/output/jobs.py` prints it.
+
+`job apply` refuses a definition that is probably a mistake, unless `--accept` lists the id of that mistake
+(`accepted`). It never asks for confirmation, and so ignores `--yes` (`needless_yes_option`).
 """
 
 from __future__ import annotations

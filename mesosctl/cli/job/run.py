@@ -1,7 +1,8 @@
 """The commands `mesosctl job run`, which starts a job on Marathon, and `mesosctl job logs`, which prints its output.
 
 A job is a command or an image that runs until it exits, and each execution of it is a "run". `job run` starts either a
-stored job, or a temporary one that it creates from `--cmd` or `--image`.
+stored job, or a temporary one that it creates from `--cmd` or `--image`. It never asks for confirmation, and so ignores
+`--yes` (`needless_yes_option`).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The command `mesosctl dev` and its subcommands, which run a small cluster on the local machine.
 
-The cluster is a master, an agent and Marathon as ordinary processes, and starts in seconds. The package `mesosctl.dev`
-manages those processes. This module parses the options and prints the results.
+The cluster is a master, an agent and Marathon as ordinary processes, and starts in seconds. The package `mesosctl.dev`,
+which is imported as `cluster`, manages those processes. This module parses the options and prints the results.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ def _show_cluster(dev_cluster: cluster.DevCluster, heading: str, *, stop: str) -
     if not dev_cluster.docker:
         echo("Docker is not available, so apps with images cannot run.")
 
-    # The example includes Marathon's address. Otherwise it would go to another cluster if it is pasted in a folder that
-    # has an inventory.
+    # The example command includes Marathon's address. Without it, the command would go to another cluster if it were
+    # pasted in a folder that has an inventory.
     echo(f"Run an app:  mesosctl app run -m {marathon} --id /hello --cmd 'echo Hello; sleep 1d'")
     echo(f"Stop it:     {stop}")

@@ -1,8 +1,8 @@
 """The command group `mesosctl lab`, which manages throw-away hosts on the local machine.
 
 A lab is a named set of Docker containers with systemd and sshd, on which users can try mesosctl and rehearse failures
-such as a power cut or a network partition. The package `mesosctl.lab` does the work. This module parses the options and
-prints the results.
+such as a power cut or a network partition. The package `mesosctl.lab`, which is imported as `labs`, does the work. This
+module parses the options and prints the results.
 """
 
 from __future__ import annotations
@@ -138,9 +138,7 @@ def _parse_from_option(image: str, *, baked: bool) -> labs.UserImage:
 
 
 def _show_new_lab(inventory: Path | None, new_lab: labs.Lab) -> None:
-    """Print the new lab's inventory, or the path of the file that it was written to, and warn that it has no
-    passwords.
-    """
+    """Print the new lab's inventory, or the path that it was written to. Warn that the inventory has no passwords."""
     if inventory:
         names = ", ".join(host.name for host in new_lab.hosts)
         echo(f"up: {names}; the inventory is {inventory}")
@@ -244,6 +242,7 @@ def partition(name: str, a: str, b: str, dry_run: bool) -> ExitCode:
 def heal(name: str, dry_run: bool) -> ExitCode:
     """Reconnect all hosts after `mesosctl lab partition`."""
     if dry_run:
+        # `cuts` has, for each host, the hosts from which it is cut off.
         if any(labs.find(name).cuts().values()):
             return show_would_change("reconnect all hosts")
         echo("no host is cut off")

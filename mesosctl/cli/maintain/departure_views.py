@@ -1,8 +1,12 @@
 """Prints the plans and results of `mesosctl remove` and `mesosctl replace`, which take a host out of the cluster.
 
 A view (see `cli/view.py`) turns an operation's plan and outcome into text for people, and into a "document" for
-`--output json` or `yaml`. The plan of `remove` is a `Departure`. That of `replace` is a `Succession`, which consists of
-the new host and the departure of the old one.
+`--output json` or `yaml`. There are three kinds of plan. An `Update` reconfigures the hosts that stay. A `Departure`,
+the plan of `remove`, is an `Update` that also has the leaving host: its tasks and volumes (`holdings`), and how the
+tasks will move to other agents (`moves`). A `Succession`, the plan of `replace`, consists of the new host and the
+departure of the old one.
+
+`plan.force` means that the leaving host is permanently lost, and is not contacted.
 """
 
 from __future__ import annotations
@@ -86,6 +90,8 @@ class FinishDepartureView(ClusterView[Update, Outcome]):
         _show_upgrade(plan, self.cluster)
 
     def show_outcome(self, plan: Update, outcome: Outcome) -> None:
+        # The vault has the certificates and passwords of a secured cluster. `exposed_to` lists the hosts that once held
+        # the servers' secrets, if those are still valid.
         vault = self.cluster.vault
         needs_rotation = vault is not None and self.host in vault.exposed_to
         echo(f"\n{self.host} has been removed. Next: {_suggest_next_command(self.host, needs_rotation)}")
@@ -132,6 +138,7 @@ def _show_departure(plan: Departure, cluster: Cluster) -> None:
     if plan.force:
         echo(f"  {name} will not be contacted; its tasks will be replaced immediately")
     else:
+        # `plan.kept` are the volumes that cannot move. Their data stay on the host.
         data = "all logs and all other data" if plan.kept else "all data and logs"
         echo(f"  {name}: everything that mesosctl installed will be removed, with {data}")
 
@@ -161,7 +168,11 @@ def _show_restarts_of_successor(plan: Succession, cluster: Cluster) -> None:
 
 
 def _show_upgrade(plan: Update, cluster: Cluster) -> None:
-    """Warn if reconfiguring the remaining hosts will also change the version of their software."""
+    """Warn if reconfiguring the remaining hosts will also change the version of their software.
+
+    Unlike `mesosctl upgrade`, this does not try the new version on one host first (a canary), and cannot be rolled
+    back.
+    """
     if not (upgrade := plan.upgrade):
         return
 
@@ -183,6 +194,7 @@ def _show_workloads(plan: Departure) -> None:
         show_moves(plan.moves, except_for=plan.volumes.moved_apps)
     elif host.has(Role.AGENT) and not plan.force:
         echo(f"  the agent of {name} is not registered: any tasks still running there will be killed")
+    # The host is lost, and it is not known which volumes it had.
     elif host.has(Role.AGENT) and not plan.volumes.is_known:
         echo(f"  persistent volumes on {name} will be given up: their apps will start with empty ones elsewhere")
 
@@ -209,7 +221,7 @@ def _show_kept_volumes(plan: Departure) -> None:
 def _show_departed(cluster: Cluster, name: str, result: str) -> None:
     """Print the credentials that were revoked, the line `result`, and what to do next.
 
-    `cluster` is the cluster from before the operation, which still has the host.
+    `cluster` is the cluster from before the operation, which still has the host `name`.
     """
     revoked = find_revoked_secrets(cluster, cluster.host(name))
     if revoked and (what := _describe_revoked(revoked)):

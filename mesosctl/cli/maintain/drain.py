@@ -1,7 +1,7 @@
 """The commands `mesosctl drain`, which moves all tasks off a Mesos agent, and `mesosctl undrain`, which reverses that.
 
 The work is done in `operations/agents/drain.py`. Each command here has a view (see `cli/view.py`), which prints the
-operation's plan and outcome, and builds its JSON or YAML document.
+operation's plan and outcome, and builds its JSON or YAML document. A plan is `pending` if it has anything to change.
 """
 
 from __future__ import annotations

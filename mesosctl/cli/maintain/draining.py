@@ -1,7 +1,8 @@
 """Options and output that are shared by the commands that drain an agent: `drain`, `remove`, `replace` and `patch`.
 
 To drain an agent is to move its tasks to other agents. The plan for that is a `Moves`, with one `Move` for each app or
-pod that has tasks there. This module prints such a plan as text, and converts it for JSON or YAML output.
+pod that has tasks there. It also lists the active runs of jobs (`runs`), and the frameworks other than Marathon
+(`others`). This module prints such a plan as text, and converts it for JSON or YAML output.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from mesosctl.operations.apps.drain_plan import Move, Moves
 Function = TypeVar("Function", bound=Callable[..., Any])
 
 host_options = run_options_without("limit", "timeout", "output")
+"""The usual options for working on hosts, without those that these commands lack or define themselves."""
 timeout_option = click.option(
     "--timeout",
     type=click.FloatRange(min=1),
@@ -96,6 +98,7 @@ def show_moves(plan: Moves, except_for: Collection[str] = ()) -> None:
             echo(f"  {move.app}: {_describe_instance_count(len(move.replaced), move)} will be replaced elsewhere first")
         if move.killed:
             echo(f"  {move.app}: {_describe_instance_count(move.killed, move)} {killed}, because {move.reason}")
+        # `waits` says what the drain will probably have to wait for.
         if move.waits:
             echo(f"    {click.style('the drain will have to wait', fg='yellow')}: {move.waits}")
 

@@ -1,7 +1,8 @@
 """The commands `mesosctl patch` and `mesosctl reboot`, which update and reboot hosts while the apps keep running.
 
 Both run the operation in `operations/patch/`. Its plan has one `Turn` for each host, which says what will be done there
-and which tasks have to move. `PatchView` prints that plan and the outcome.
+(`needs`), and how its tasks move to other agents when it is drained (`moves`). `PatchView` prints that plan and the
+outcome.
 """
 
 from __future__ import annotations
@@ -80,6 +81,7 @@ class PatchView(ClusterView[PatchPlan, Patched]):
 
     action: str
     needs_operator = True
+    """Fail at once if nobody is at the terminal to confirm the plan."""
 
     def show_plan(self, plan: PatchPlan, *, dry_run: bool) -> None:
         if plan.turns:
@@ -133,6 +135,7 @@ def _describe_plan(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
 
 def _describe_work(turn: Turn) -> str:
     """Describe what will be done on a host: updates, a reboot, or only ending the drain of its agent."""
+    # `needs.reboot` is the reason for a reboot, or "". It is `ON_REQUEST` if the operator has simply asked for one.
     needs = turn.needs
     if not needs.updates:
         reason = "" if needs.reboot == ON_REQUEST else f" ({needs.reboot})"
@@ -157,6 +160,7 @@ def _describe_effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
     if turn.host.has(Role.INGRESS) and len(cluster.with_role(Role.INGRESS)) == 1:
         yield f"the ingress {down} during the reboot, because no other host has that role"
 
+    # Each role with the number of hosts that it needs to survive the reboot of one.
     for role, redundant_count in ((Role.ZOOKEEPER, 3), (Role.MASTER, 2), (Role.MARATHON, 2)):
         if turn.host.has(role) and len(cluster.with_role(role)) < redundant_count:
             yield f"the role {role} has no redundancy: during the reboot, no task will be started or replaced"

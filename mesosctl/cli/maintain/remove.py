@@ -1,7 +1,8 @@
 """The commands `mesosctl remove` and `mesosctl replace`, which take a host out of the cluster permanently.
 
 The work is done in `operations/hosts/`, and `departure_views` prints it. Both commands also handle a host that is no
-longer in the inventory file: either an interrupted run has deleted it there, or the operator has.
+longer in the inventory file. If an interrupted `remove` or `replace` has deleted it there (`has_left_inventory`), only
+the other hosts remain to be updated. If the operator has deleted it by hand, it is put back first.
 """
 
 from __future__ import annotations
@@ -108,8 +109,8 @@ def _finish_departure(session: Session, name: str, action: str, *, yes: bool, dr
 def _restore_inventory_entry(session: Session, name: str) -> bytes | None:
     """Put a host that the operator has deleted from the inventory back into the session's copy, so it can be removed.
 
-    The host's settings come from the cluster record, the list of members that the servers keep. Any other members that
-    are missing from the inventory are put back too, with a warning.
+    The host's settings come from the cluster record, the list of members that the cluster's servers keep, which
+    `session.catch_up` fetches. Any other members that are missing from the inventory are put back too, with a warning.
 
     Returns the text of the restored inventory, or None if the host is still listed or is not a member.
     """

@@ -1,7 +1,7 @@
 """The commands `mesosctl start-cluster`, `stop-cluster` and `restart`, which control the cluster's services.
 
-The work is done by operations in `mesosctl.operations`. The views here (see `cli/view.py`) add to the usual report of
-what has changed on each host.
+The work is done by operations in `mesosctl.operations`. A view (see `cli/view.py`) prints an operation's plan and
+result. `ReportView` prints what has changed on each host, and its subclasses here add some lines to that.
 """
 
 from __future__ import annotations
@@ -75,9 +75,7 @@ def stop_cluster(inventory: Path, dry_run: bool, yes: bool, options: RunOptions)
 
 
 class StopView(ReportView[StopPlan, Outcome]):
-    """The view of `stop-cluster`. Its plan also says what will stop working, and after what time tasks would be
-    killed.
-    """
+    """The view of `stop-cluster`. It adds what will stop working, and after what time tasks would be killed."""
 
     def show_plan(self, plan: StopPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)

@@ -1,7 +1,8 @@
 """The command `mesosctl unlock`, which releases the locks that a killed run of mesosctl has left behind.
 
 Each command that changes hosts locks them first, so that two runs cannot interfere. The work is done in
-`operations/hosts/unlock.py`, and `UnlockView` prints it.
+`operations/hosts/unlock.py`, and `UnlockView` prints it. The plan's `holders` tells, by host name, which run holds the
+lock of that host.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ An upgrade starts with a "canary": a host that gets the new version first, and m
 hosts keep the previous version for `rollback` until the upgrade is "finalized" with `upgrade --finalize`.
 
 The work is done in `operations/upgrade/`. The views here (see `cli/view.py`) print the plans, and advise what to run
-next.
+next. In a plan, `before` is the present status of each host, and `report` is the result of a dry run.
 """
 
 from __future__ import annotations
@@ -75,6 +75,7 @@ class UpgradeView(ReportView[UpgradePlan, Upgraded]):
         _show_upgrade_plan(self.cluster, plan)
         if self.diff and plan.canaries:
             self.show_changes(plan, diffs=True)
+        # Before the operator is asked to confirm, show the hosts that have failed in the dry run.
         if plan.pending and plan.report.failed and not dry_run:
             summary.show_text(plan.report)
 
@@ -120,6 +121,7 @@ class RollbackView(ReportView[RollbackPlan, Outcome]):
         for line in versions.format_rollback_changes(plan.before, plan.former):
             echo(line, wrap=True)
 
+        # `plan.former` describes the previous version. An agent's trash keeps destroyed volumes for a while.
         if agents := list(plan.former.without_trash):
             self.session.warn(
                 f"{host_list(agents, 60)}: the previous version has no trash. Destroyed volumes will be deleted "
@@ -140,6 +142,7 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
     """The view of `upgrade --finalize`."""
 
     def show_plan(self, plan: FinalizePlan, *, dry_run: bool) -> None:
+        # `plan.upgraded` is empty if no host has a previous version.
         if plan.upgraded:
             for line in versions.format_current_versions(self.cluster, plan.upgraded):
                 echo(line, wrap=True)
@@ -184,6 +187,7 @@ def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:
 
     for note, names_concerned in plan.notes.items():
         echo(f"{host_list(names_concerned, 60)}: {note}", wrap=True)
+    # Hosts keep only one previous version, so this upgrade makes an earlier one final.
     if plan.finalizes_earlier:
         echo(versions.FINALIZES_EARLIER, wrap=True)
     echo(versions.describe_canaries(plan.canaries), wrap=True)
