@@ -55,7 +55,8 @@ def run(
     Streams the output and exits with the job's exit code, or with 1 if the run fails without one. Ctrl-C stops the run.
     The job for --cmd or --image is removed afterwards.
     """
-    if bool(id) == bool(cmd or image):
+    has_id, has_own_program = bool(id), bool(cmd or image)
+    if has_id == has_own_program:  # both or neither
         raise UsageError("pass either the id of a job, or --cmd or --image", fix="see: mesosctl job list")
     if id and (cpus or mem):
         raise UsageError("--cpus and --mem work only with --cmd or --image", fix="change the job's definition")
@@ -94,7 +95,8 @@ def logs(id: str, run_id: str | None, follow: bool, lines: int | None, connectio
     Its standard output goes to standard output, its standard error to standard error.
     """
     id = job_id(id)
+    print_notice = partial(show_remark, id)  # for mesosctl's own messages about the job, on standard error
+
+    # Ctrl-C is the normal way to stop following.
     with suppress(KeyboardInterrupt) if follow else nullcontext():
-        copy_output(
-            connection, id, run_id, follow=follow, lines=lines, write=write_output, tell=partial(show_remark, id)
-        )
+        copy_output(connection, id, run_id, follow=follow, lines=lines, write=write_output, tell=print_notice)

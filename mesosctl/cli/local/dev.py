@@ -70,10 +70,13 @@ def stop(context: click.Context, dry_run: bool) -> ExitCode:
     if not dev_cluster:
         echo("no cluster is running")
         return ExitCode.OK
+
+    # The option may also come before the subcommand, as in `mesosctl dev --dry-run stop`.
     if dry_run or (context.parent and context.parent.params["dry_run"]):
         return show_would_change(
             "stop the cluster and its apps" + ("" if dev_cluster.keep else ", and delete its state")
         )
+
     cluster.stop(dev_cluster)
     echo("stopped" + ("; its state is kept" if dev_cluster.keep else ""))
     return ExitCode.OK

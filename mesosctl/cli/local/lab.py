@@ -38,7 +38,8 @@ class _LabGroup(click.Group):
         width = max(map(len, self.commands))
         for title, names in (("Commands", basic), ("To look around and rehearse failures", others)):
             with formatter.section(title):
-                formatter.write_dl([(name.ljust(width), self.commands[name].get_short_help_str(80)) for name in names])
+                rows = [(name.ljust(width), self.commands[name].get_short_help_str(limit=80)) for name in names]
+                formatter.write_dl(rows)
 
 
 WITHOUT_PASSWORDS = (
@@ -101,7 +102,7 @@ def up(
 
     The first lab of a release or an image builds the hosts' image, which takes a few minutes.
     """
-    system = labs.Release(release) if image is None else _parse_from_option(image, baked=baked)
+    operating_system = labs.Release(release) if image is None else _parse_from_option(image, baked=baked)
     if dry_run:
         if _lab_exists(name):
             echo(f"the lab {name} already exists", err=True)
@@ -110,8 +111,8 @@ def up(
 
     kind = labs.ImageKind.BAKED if baked else labs.ImageKind.PLAIN
     with _show_progress() as progress:
-        new_lab = labs.up(name, hosts, kind, progress, system)
-    text = new_lab.read_inventory()
+        new_lab = labs.up(name, hosts, kind, progress, operating_system)
+    inventory_text = new_lab.read_inventory()
     if inventory:
         new_lab.copy_inventory(inventory)
 
@@ -119,7 +120,7 @@ def up(
         new_lab,
         output,
         text=partial(_show_new_lab, inventory),
-        document=lambda new_lab: {**_build_lab_document(new_lab), "inventory": text},
+        document=lambda new_lab: {**_build_lab_document(new_lab), "inventory": inventory_text},
     )
     return ExitCode.OK
 
@@ -169,7 +170,8 @@ def _show_labs(existing: Sequence[labs.Lab]) -> None:
         echo("no labs", err=True)
         return
 
-    release_width = max(9, *(len(listed_lab.release) for listed_lab in existing))
+    min_release_width = 9
+    release_width = max(min_release_width, *(len(listed_lab.release) for listed_lab in existing))
     for row in [("LAB", "HOST", "ADDRESS", "IMAGE", "RELEASE", "STATE"), *rows]:
         echo("{:<12} {:<5} {:<15} {:<6} {:<{width}} {}".format(*row, width=release_width))
 
@@ -314,6 +316,8 @@ def _show_progress() -> Iterator[Progress]:
         yield lambda text: echo(f"lab: {text}", err=True)
         return
 
+    # `\r\033[K` erases the line. Its four characters take no room, so they are added to the width. A message is cut to
+    # fit, because one that wraps could not be erased.
     width = shutil.get_terminal_size().columns - 1
     try:
         yield lambda text: echo(f"\r\033[Klab: {text} …"[: width + 4], err=True, nl=False)

@@ -182,7 +182,7 @@ def _show_upgrade(plan: Update, cluster: Cluster) -> None:
         wrap=True,
         always=True,
     )
-    for line in versions.format_upgrade_changes(cluster, upgrade.dry_run, upgrade.before, {}):
+    for line in versions.format_upgrade_changes(cluster, upgrade.dry_run, upgrade.before, packages={}):
         echo(line, wrap=True, always=True)
     echo("Services will restart one at a time. To have both, first run: mesosctl upgrade", wrap=True, always=True)
 
@@ -239,5 +239,9 @@ def _suggest_next_command(name: str, needs_rotation: bool) -> str:
 
 def _describe_revoked(revoked: Revoked) -> str:
     """Return a phrase such as "the credential NAME and its certificate", or "" if nothing is revoked."""
-    credential = [f"the credential {revoked.credential}"] if revoked.credential else []
-    return " and ".join([*credential, *(["its certificate"] if revoked.certificate else [])])
+    parts = []
+    if revoked.credential:
+        parts.append(f"the credential {revoked.credential}")
+    if revoked.certificate:
+        parts.append("its certificate")
+    return " and ".join(parts)

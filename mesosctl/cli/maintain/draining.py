@@ -93,7 +93,9 @@ def show_moves(plan: Moves, except_for: Collection[str] = ()) -> None:
     The apps in `except_for` are left out, because the caller describes them itself.
     """
     killed = click.style("will be killed", fg="red")
-    for move in (move for move in plan.moves if move.app not in except_for):
+    for move in plan.moves:
+        if move.app in except_for:
+            continue
         if move.replaced:
             echo(f"  {move.app}: {_describe_instance_count(len(move.replaced), move)} will be replaced elsewhere first")
         if move.killed:

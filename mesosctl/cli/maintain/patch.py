@@ -90,7 +90,7 @@ class PatchView(ClusterView[PatchPlan, Patched]):
     def show_outcome(self, plan: PatchPlan, outcome: Patched) -> None:
         updated = sum(bool(turn.needs.updates) for turn in plan.turns)
         parts = [f"updated {plural(updated, 'host')}"] if updated else []
-        rebooted = host_list(outcome.rebooted, 60)
+        rebooted = host_list(outcome.rebooted, width=60)
         parts.append(f"rebooted {rebooted}" if rebooted else "no reboot was needed")
         echo(f"\n{self.action} {self.cluster.name}: {'; '.join(parts)}")
 
@@ -127,8 +127,9 @@ def _describe_plan(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
         yield f"  {click.style(turn.host.name, bold=True)}{mark}: {_describe_work(turn)}"
         yield from (f"    {line}" for line in _describe_effects(turn, cluster))
 
-    # Servers are handled one at a time, so only the other hosts after the first can share a batch.
-    size = min(plan.batch_size, sum(not is_server(turn.host) for turn in plan.turns[1:]))
+    # The first host, and all hosts with a role other than agent, are handled one at a time. The rest go in batches.
+    plain_agents = sum(not is_server(turn.host) for turn in plan.turns[1:])
+    size = min(plan.batch_size, plain_agents)
     if size > 1:
         yield f"Up to {size} agents will be handled at a time, if the others have room for their tasks."
 

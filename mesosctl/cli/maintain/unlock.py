@@ -61,7 +61,7 @@ class UnlockView(ClusterView[UnlockPlan, Unlocked]):
         report = get_final_report(plan, outcome)
         failures = report.failures if report else {}
         if outcome and outcome.released:
-            echo(f"released {host_list(outcome.released, 60)}. Next: run the interrupted command again")
+            echo(f"released {host_list(outcome.released, width=60)}. Next: run the interrupted command again")
         elif not plan.pending:
             echo("none of the hosts that answered is locked" if failures else "no host is locked")
 

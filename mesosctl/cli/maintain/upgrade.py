@@ -124,7 +124,7 @@ class RollbackView(ReportView[RollbackPlan, Outcome]):
         # `plan.former` describes the previous version. An agent's trash keeps destroyed volumes for a while.
         if agents := list(plan.former.without_trash):
             self.session.warn(
-                f"{host_list(agents, 60)}: the previous version has no trash. Destroyed volumes will be deleted "
+                f"{host_list(agents, width=60)}: the previous version has no trash. Destroyed volumes will be deleted "
                 "immediately, and those in the trash will not expire (mesosctl volume list)"
             )
         for loss in plan.losses:
@@ -175,7 +175,8 @@ def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:
 
     resumes = any(host.upgrading for host in plan.before.values())
     fallback_line = "This continues an unfinished upgrade" if resumes else "Configuration only"
-    for line in [*versions.format_upgrade_changes(cluster, plan.report, plan.before, plan.packages)] or [fallback_line]:
+    version_lines = list(versions.format_upgrade_changes(cluster, plan.report, plan.before, plan.packages))
+    for line in version_lines or [fallback_line]:
         echo(line, wrap=True)
 
     restarts: dict[str, list[str]] = {}
@@ -183,10 +184,10 @@ def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:
         if result.status is Status.PENDING and Action.RESTART in result.actions:
             restarts.setdefault(result.subject, []).append(name)
     for service, names in restarts.items():
-        echo(f"  {service} will restart on {host_list(names, 60)}", wrap=True)
+        echo(f"  {service} will restart on {host_list(names, width=60)}", wrap=True)
 
     for note, names_concerned in plan.notes.items():
-        echo(f"{host_list(names_concerned, 60)}: {note}", wrap=True)
+        echo(f"{host_list(names_concerned, width=60)}: {note}", wrap=True)
     # Hosts keep only one previous version, so this upgrade makes an earlier one final.
     if plan.finalizes_earlier:
         echo(versions.FINALIZES_EARLIER, wrap=True)
