@@ -8,16 +8,17 @@ over TCP (`host_probe.py`). Only an agent whose host stays silent is marked unre
 
 A firewall that drops probes looks like a lost host. So silence counts only if there is reason to expect an answer:
 
-    the agent's connection is open         Its host must acknowledge the pings, which pass any firewall.
-    the agent closed its connection        Its host must have refused a probe since then.
-    the agent is missing after a failover  The previous leader's probes must have reached it
-                                           (`RegisteredAgent.answers_probes`).
+    situation of the agent      why an answer is expected
+    its connection is open      Always: a running host acknowledges the pings, which pass any firewall.
+    it closed its connection    Only if its host has refused a probe since then, so that probes get through.
+    missing after a failover    Only if the previous leader's probes reached it (`RegisteredAgent.answers_probes`).
 
-If many hosts are silent at once, the fault is probably with the network or this master. These agents are then left to
-the usual timers, even if most of them come back later.
+If many hosts are silent at once, the fault is probably with the network or this master. Their agents are then left to
+the usual timers, and stay so even if most of them come back later.
 
 The watch works in *rounds* of `ROUND_SECONDS`. It counts rounds instead of reading a clock, so that a pause of the
-master does not look like silence of the agents.
+master does not look like silence of the agents. `State.recovered` has the agents that are missing after a failover:
+they are in the registry, the master's durable storage, but have not registered with this master yet.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ PROBES_PER_ROUND = 200
 PINGS_PER_ROUND = 800
 """Limits the pings in an idle cluster. In a cluster with more agents, each is pinged only every few rounds."""
 MOST_QUIET_ROUNDS = 9
-"""The most rounds between this module's pings to an agent.
+"""The largest number of rounds between this module's pings to an agent.
 
 The usual pings of `agents.py` are more frequent than this, so the largest clusters need no extra ones.
 """
@@ -131,6 +132,7 @@ class HostWatch:
         """Note that an agent has answered, which clears any suspicion."""
         if self._is_on:
             self._suspects.pop(agent.id, None)
+            # Remove the entry first, so that it moves to the end.
             self._last_heard_round.pop(agent.id, None)
             self._last_heard_round[agent.id] = self._round
 
@@ -177,8 +179,8 @@ class HostWatch:
         suspect.silent_probes = 0
         if answer is HostAnswer.REFUSED:
             suspect.answer_is_due = True
-        # A missing agent whose port accepts connections may be frozen. Ten minutes of probes would fill the port's
-        # listen queue, and from then on the host would look silent.
+        # A missing agent whose port accepts connections may be frozen. Probing it until its usual timeout, ten minutes,
+        # would fill the port's listen queue, and from then on the host would look silent.
         if answer is HostAnswer.ALIVE and suspect.agent.id in self._state.recovered:
             suspect.verdict = _Verdict.LEFT_TO_TIMERS
 
@@ -225,9 +227,7 @@ class HostWatch:
         return _is_too_many(len(self._state.recovered) + len(self._unusual_returns), self._expected)
 
     def _judge_suspects(self) -> None:
-        """Report the suspects whose hosts have been silent for long enough as lost, unless too many are silent at
-        once.
-        """
+        """Report as lost the hosts that have been silent for long enough, unless too many are silent at once."""
         silent = [suspect for suspect in self._suspects.values() if suspect.silent_probes]
         undecided = [suspect for suspect in silent if suspect.verdict is _Verdict.OPEN]
         if undecided and _is_too_many(len(silent), self._cluster_size()):
@@ -248,8 +248,9 @@ class HostWatch:
     def _is_credible(self, suspect: _Suspect) -> bool:
         """Check whether a suspect's silence can be believed.
 
-        It can if some other registered agent still answers, which shows that this master is not the one that is cut
-        off.
+        That needs another registered agent that still answers, which shows that this master is not the one that is cut
+        off. An agent that is missing after a failover is also given the benefit of the doubt if many others are
+        missing.
         """
         if suspect.agent.id in self._state.recovered and self._is_more_than_a_failover():
             return False
@@ -298,5 +299,8 @@ class HostWatch:
 
 
 def _is_too_many(count: int, total: int) -> bool:
-    """Check whether `count` of `total` agents are too many to have failed independently at the same time."""
+    """Check whether `count` of `total` agents are too many to have failed independently at the same time.
+
+    That is the case for more than a third of them, but never for a single agent.
+    """
     return count >= 2 and 3 * count > total

@@ -1,9 +1,9 @@
 """Makes the Mesos master's inverse offers, which ask schedulers to leave agents that are scheduled for maintenance.
 
 Each framework that uses such an agent, or holds an offer of it, gets one inverse offer for the agent at a time. The
-next one follows when that offer times out, or when the framework has answered and its *filter* has expired. The filter
-is the time for which the answer asks not to be asked again. Operators can see the answers. The master never takes
-resources away from a framework because of them.
+next one follows when that inverse offer times out, or when the framework has answered and its *filter* has expired. The
+filter is part of the answer, and says for how long the framework does not want to be asked again. Operators can see the
+answers. The master never takes resources away from a framework, whatever it answers.
 """
 
 from __future__ import annotations
@@ -38,9 +38,7 @@ class InverseOffers:
         self._state.clock.after(self._state.options.allocation.allocation_interval, self._tick)
 
     def review(self) -> None:
-        """Rescind the inverse offers that are out of date, and send those that are due, in one event for each
-        framework.
-        """
+        """Rescind the inverse offers that are out of date. Send those that are due, in one event for each framework."""
         for inverse in [*self._state.inverse_offers.values()]:
             if not self._is_still_valid(inverse):
                 self._rescind(inverse)
@@ -88,9 +86,7 @@ class InverseOffers:
         self._forget_obsolete()
 
     def _forget_obsolete(self) -> None:
-        """Drop the answers and filters of frameworks that are gone, and of agents that are gone or need no
-        maintenance.
-        """
+        """Drop the answers and filters whose framework or agent is gone, or whose agent needs no maintenance."""
         for by_pair in (self._answers, self._filters):
             for framework_id, agent_id in [*by_pair]:
                 agent = self._state.agents.get(agent_id)
@@ -98,8 +94,9 @@ class InverseOffers:
                     del by_pair[framework_id, agent_id]
 
     def _may_ask(self, framework: Framework, agent: RegisteredAgent) -> bool:
-        """Check whether the framework is connected, and has neither a pending inverse offer nor a filter for the
-        agent.
+        """Check whether a new inverse offer for the agent may be sent to the framework.
+
+        The framework must be connected, and have neither a pending inverse offer nor a filter for the agent.
         """
         pair = framework.id, agent.id
         if not framework.connected or pair in self._state.inverse_offers:
@@ -122,9 +119,7 @@ class InverseOffers:
         return message
 
     def _is_still_valid(self, inverse: PendingInverseOffer) -> bool:
-        """Check that an inverse offer has not timed out, and that its maintenance window and scheduler are
-        unchanged.
-        """
+        """Check that an inverse offer has not timed out, and has the current maintenance window and scheduler."""
         agent = self._state.agents.get(inverse.agent_id)
         framework = self._state.frameworks.get(inverse.framework_id)
         timeout = self._state.options.offer_timeout
@@ -137,7 +132,7 @@ class InverseOffers:
         )
 
     def _rescind(self, inverse: PendingInverseOffer) -> None:
-        """Rescind an inverse offer. Its scheduler is told, unless another one has taken its place."""
+        """Rescind an inverse offer. The scheduler that got it is told, unless another scheduler has taken its place."""
         del self._state.inverse_offers[inverse.framework_id, inverse.agent_id]
         framework = self._state.frameworks.get(inverse.framework_id)
         if framework is not None and framework.stream == inverse.stream:

@@ -55,7 +55,7 @@ class Leadership:
     """Follows the election for one master, and decides which HTTP requests it may answer."""
 
     def __init__(self, master: Master, election: Election | None, *, is_mixed: bool = False) -> None:
-        """`election` is None if this is the only master.
+        """Prepare to follow `election`, which is None if this is the only master.
 
         Set `is_mixed` if the masters may differ in whether they accept TLS or plain HTTP. Redirects then find out which
         scheme the leader accepts.
@@ -108,8 +108,9 @@ class Leadership:
         await asyncio.get_running_loop().create_future()
 
     def guard(self) -> None:
-        """Exit the process if this master has been leading but may have been deposed. Call this before sending
-        anything.
+        """Exit the process if this master has been leading but may have been deposed.
+
+        Call this before sending anything.
         """
         if self.is_ready and self._election is not None:
             if not self._election.valid:

@@ -43,7 +43,8 @@ MACHINES = RecordKind("machines", Machine)
 class Maintenance:
     """Keeps the schedule and applies it to the agents.
 
-    The methods for operator calls only check the call. They return a `RegistryChange`, which the caller commits.
+    The methods for operator calls only check the call. They return a `RegistryChange`: the records to store, and a
+    function that applies the change once they are stored. The caller commits it.
     """
 
     def __init__(
@@ -60,7 +61,11 @@ class Maintenance:
         self._machines: dict[tuple[str, str], Machine] = {}
         """The machines in the schedule, by host name and IP address."""
         self._formerly_scheduled: set[tuple[str, str]] = set()
-        """The machines that have left the schedule. Apache Mesos remembers them too, which changes an error message."""
+        """The machines that have left the schedule.
+
+        They only decide which of two error messages a call about such a machine gets, as in Apache Mesos.
+        """
+        # This is called for each agent that has registered.
         state.admitted.append(self._set_unavailability)
 
     def recover(self) -> None:

@@ -117,6 +117,7 @@ class Offers:
         del self._state.agents[offer.agent_id].offers[offer.id]
 
     def _tick(self) -> None:
+        """Schedule the next periodic allocation, and allocate all agents now."""
         self.start()
         self._allocate(None)
 
@@ -133,9 +134,7 @@ class Offers:
         self._allocate(freed)
 
     def _allocate(self, agent_ids: Iterable[str] | None) -> None:
-        """Run the allocator for these agents, or for all if None, and send each framework its new offers in one
-        event.
-        """
+        """Run the allocator for these agents, or for all if None. Send each framework its new offers in one event."""
         offers_by_framework: dict[str, list[wire.Offer]] = {}
         began = self._state.clock.monotonic()
         # The ids are sorted so that the allocator's shuffle is the only source of randomness. A simulation can then be

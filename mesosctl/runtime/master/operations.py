@@ -22,7 +22,7 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.scheduler import Call, Event
 
 _FIRST_SECONDS = 10.0
-"""The delay before an unacknowledged status is first repeated. It doubles each time, up to `_LAST_SECONDS`."""
+"""The delay before an unacknowledged status is first repeated. It doubles each time, up to `_MAX_RETRY_SECONDS`."""
 _LAST_SECONDS = 600.0
 
 
@@ -104,7 +104,8 @@ class Operations:
     def reconcile(self, framework: Framework, call: Call.ReconcileOperations) -> None:
         """Handle RECONCILE_OPERATIONS: send the status of the listed operations, or of all if the list is empty.
 
-        The master forgets an operation when it is acknowledged, and reports it as OPERATION_UNKNOWN afterwards.
+        The statuses are sent without a `uuid`, so that they need no acknowledgement. The master forgets an operation
+        when it is acknowledged, and reports it as OPERATION_UNKNOWN afterwards.
         """
         if not call.operations:
             for (framework_id, _), waiting in self._waiting.items():

@@ -54,10 +54,12 @@ COLLECT_AFTER = 50_000
 Most of a master's objects are permanent. With the default threshold, scanning them took a third of its time.
 """
 _PING_TIMERS = frozenset({"agent_ping_timeout", "max_agent_ping_timeouts"})
-_FAILOVER_TIMERS = frozenset({"agent_reregister_timeout", "recovery_agent_removal_limit"})
-"""An operator who sets a flag of these two groups has decided how long to wait for an agent. That takes precedence over
-`quick_agent_detection`.
+"""The flags that say how long to wait for an agent that misses pings.
+
+If an operator sets one of them, that takes precedence over `quick_agent_detection`.
 """
+_FAILOVER_TIMERS = frozenset({"agent_reregister_timeout", "recovery_agent_removal_limit"})
+"""The flags that say how long to wait for an agent after a failover. They take precedence in the same way."""
 log = logging.getLogger(PROGRAM)
 
 

@@ -1,7 +1,7 @@
 """Checks and stores quota in the Mesos master: the guarantees and limits on resources that operators set for roles.
 
-A *role* is a name, such as `dev` or `dev/web`, among which the cluster's resources are shared. Only top-level roles can
-have quota, and it also covers the roles below them. The checks are those of Apache Mesos
+The cluster's resources are shared among *roles*, which have names such as `dev` or `dev/web`. Only top-level roles can
+have quota, and a role's quota also covers the roles below it. The checks are those of Apache Mesos
 (src/master/quota_handler.cpp). `allocator/quota.py` enforces the quota.
 """
 
@@ -30,7 +30,8 @@ _Scalars = Mapping[str, Value.Scalar]
 class Quotas:
     """Handles the operators' quota calls.
 
-    The methods that change quota only check the call. They return a `RegistryChange`, which the caller commits.
+    The methods that change quota only check the call. They return a `RegistryChange`: the records to store, and a
+    function that applies the change once they are stored. The caller commits it.
     """
 
     def __init__(self, state: State, offers: Offers) -> None:
@@ -140,6 +141,7 @@ class Quotas:
                 self._offers.rescind_all()
             self._offers.allocate_soon()
 
+        # A record with the value None deletes the role's quota.
         records = (Record(QUOTAS, quota.role, quota if quota.guarantees or quota.limits else None) for quota in configs)
         return RegistryChange(tuple(records), take_effect)
 
@@ -171,8 +173,9 @@ class Quotas:
 
 
 def find_config_problem(config: QuotaConfig) -> str | None:
-    """Return an error message if a config has an invalid role or amount, or a guarantee above its limit, or else
-    None.
+    """Return an error message if a config is invalid, or else None.
+
+    It is invalid if its role or one of its amounts is, or if a guarantee is above its limit.
     """
     try:
         check_role(config.role)
@@ -200,6 +203,7 @@ def find_config_problem(config: QuotaConfig) -> str | None:
 def _find_size_problem(name: str, value: float) -> str | None:
     """Return an error message if the amount of a resource is larger than Mesos supports, or else None."""
     bound, words = (_EXABYTE, "1 exabyte") if name in ("mem", "disk") else (_TRILLION, "1 trillion")
+    # NaN passes here, and is reported by `_find_value_problem`.
     if not value > bound:
         return None
     return f"{{'{name}': {value:.15g}}} is invalid: values greater than {words} ({bound}) are not supported"

@@ -69,6 +69,7 @@ class Throttle:
 
         now = self._clock.monotonic()
         turn = max(queue.free_at, now)
+        # The wait, divided by the time for each call, is the number of calls that are already waiting.
         if queue.capacity is not None and (turn - now) / queue.seconds > queue.capacity:
             raise Refusal(503, f"Call dropped: capacity({queue.capacity}) exceeded")
         queue.free_at = turn + queue.seconds

@@ -53,6 +53,7 @@ class MasterReconciliation:
             self._send_task_status(framework, call.task_id.value, agent_id)
         elif agent_id in (None, task.agent_id):
             agent = self._state.agents[task.agent_id]
+            # Remember the kill, so that it is repeated if the agent reconnects and still has the task.
             agent.killed.add((framework.id, task.id))
             self._state.send_to_agent(
                 agent, agent_protocol.KillTask(framework.framework_id, call.task_id, call.kill_policy)
