@@ -217,6 +217,7 @@ class HostWatch:
                     self._suspects[agent.id] = _Suspect(agent, answer_is_due=True)
             self._awaited = []
         elif self._round >= RETURN_ROUNDS + 2 * self._rounds_between_pings():
+            # The agents have had enough time. Larger clusters get more, as they have more rounds between pings.
             self._awaited = []
 
     def _is_more_than_a_failover(self) -> bool:
@@ -278,9 +279,8 @@ class HostWatch:
         Such an agent is a suspect only until it answers, which it usually does long before the next round.
         """
         too_long_ago = self._round - self._rounds_between_pings()
-        for agent_id in list(
-            takewhile(lambda key: self._last_heard_round[key] <= too_long_ago, self._last_heard_round)
-        ):
+        quiet_ids = list(takewhile(lambda key: self._last_heard_round[key] <= too_long_ago, self._last_heard_round))
+        for agent_id in quiet_ids:
             del self._last_heard_round[agent_id]
             if agent := self._state.agents.get(agent_id):
                 self._suspects[agent_id] = _Suspect(agent, answer_is_due=True)

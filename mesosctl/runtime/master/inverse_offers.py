@@ -47,8 +47,10 @@ class InverseOffers:
         for agent in self._state.agents.values():
             if agent.unavailability is None:
                 continue
+            # The frameworks that use the agent or hold an offer of it. The dict serves as an ordered set.
             framework_ids = dict.fromkeys([*agent.used, *(offer.framework_id for offer in agent.offers.values())])
-            for framework in (self._state.frameworks[framework_id] for framework_id in framework_ids):
+            for framework_id in framework_ids:
+                framework = self._state.frameworks[framework_id]
                 if self._may_ask(framework, agent):
                     new_by_framework.setdefault(framework.id, []).append(
                         self._create_inverse_offer(framework, agent, agent.unavailability)
@@ -74,11 +76,12 @@ class InverseOffers:
             status = _Status.ACCEPT if accept else _Status.DECLINE
             self._answers[pair] = InverseOfferStatus(status, framework.framework_id, TimeInfo(int(wall_time * 1e9)))
             seconds = (filters or Filters()).refuse_seconds
+            # An invalid duration is replaced by the default.
             self._filters[pair] = monotonic_time + (seconds if seconds >= 0 else Filters().refuse_seconds)
 
     def list_answers(self, agent_id: str) -> list[InverseOfferStatus]:
         """Return the latest answers of frameworks about an agent."""
-        return [answer for pair, answer in self._answers.items() if pair[1] == agent_id]
+        return [answer for (_, answer_agent_id), answer in self._answers.items() if answer_agent_id == agent_id]
 
     def _tick(self) -> None:
         self.start()

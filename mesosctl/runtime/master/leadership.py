@@ -156,13 +156,16 @@ class Leadership:
             # The supposed leader is a previous run of this master, whose ZooKeeper session has not expired yet.
             raise Refusal(503, "No leader elected")
 
-        host = leader.hostname or format_endpoint(leader).rpartition(":")[0].strip("[]")
+        ip, _, port = format_endpoint(leader).rpartition(":")
+        # An IPv6 address is in brackets.
+        ip = ip.strip("[]")
+        host = leader.hostname or ip
+
         # Without a scheme in the redirect, the client keeps the one that it used.
         scheme = ""
         if self._is_mixed:
-            ip, _, port = format_endpoint(leader).rpartition(":")
             with suppress(OSError):
-                scheme = f"{await choose_scheme(ip.strip('[]'), int(port), secure=secure)}:"
+                scheme = f"{await choose_scheme(ip, int(port), secure=secure)}:"
         return empty_response(307, {hdrs.LOCATION: f"{scheme}//{format_host_and_port(host, leader.port)}{path}"})
 
     async def _wait_until_elected(self) -> None:

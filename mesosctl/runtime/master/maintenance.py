@@ -165,9 +165,9 @@ class Maintenance:
     def _make_change(self, new: dict[tuple[str, str], Machine]) -> RegistryChange:
         """Return the change that stores the records which differ in `new`, and then applies the new schedule."""
         old = self._machines
-        records = [
-            Record(MACHINES, "|".join(key), new.get(key)) for key in {**old, **new} if old.get(key) != new.get(key)
-        ]
+        changed_keys = [key for key in {**old, **new} if old.get(key) != new.get(key)]
+        # A record with the value None deletes a machine that has left the schedule.
+        records = [Record(MACHINES, "|".join(key), new.get(key)) for key in changed_keys]
         return RegistryChange(tuple(records), lambda: self._apply_schedule(new))
 
     def _apply_schedule(self, machines: dict[tuple[str, str], Machine]) -> None:

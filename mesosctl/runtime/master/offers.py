@@ -119,12 +119,14 @@ class Offers:
     def _tick(self) -> None:
         """Schedule the next periodic allocation, and allocate all agents now."""
         self.start()
-        self._allocate(None)
+        self._allocate(agent_ids=None)
 
     def _allocate_requested(self) -> None:
         assert self._requested_at is not None
         self._state.timings.allocation_latency.add(self._state.clock.monotonic() - self._requested_at)
-        agent_ids, self._requested_agents, self._requested_at = self._requested_agents, set(), None
+        agent_ids = self._requested_agents
+        self._requested_agents = set()
+        self._requested_at = None
         self._allocate(agent_ids)
 
     def _allocate_freed(self) -> None:
@@ -161,7 +163,9 @@ class Offers:
 
     def _record_offer(self, offer: MasterOffer, framework: Framework, agent: RegisteredAgent) -> None:
         """Add an offer to the master's records, and start its timeout if `offer_timeout` is set."""
-        self._state.offers[offer.id] = framework.offers[offer.id] = agent.offers[offer.id] = offer
+        self._state.offers[offer.id] = offer
+        framework.offers[offer.id] = offer
+        agent.offers[offer.id] = offer
         if self._state.options.offer_timeout is not None:
             offer.timeout = self._state.clock.after(self._state.options.offer_timeout, lambda: self.rescind(offer))
 

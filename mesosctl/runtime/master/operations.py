@@ -89,7 +89,8 @@ class Operations:
         key = framework.id, call.operation_id.value
         waiting = self._waiting.get(key)
         is_valid = waiting is not None and waiting.operation.uuid.value == call.uuid
-        self._state.counters[f"{'valid' if is_valid else 'invalid'}_operation_status_update_acknowledgements"] += 1
+        validity = "valid" if is_valid else "invalid"
+        self._state.counters[f"{validity}_operation_status_update_acknowledgements"] += 1
         if waiting and is_valid:
             waiting.timer.cancel()
             del self._waiting[key]
@@ -97,7 +98,8 @@ class Operations:
     def resend_statuses(self, framework_id: str) -> None:
         """Send a framework's unacknowledged statuses again, because its scheduler has just subscribed."""
         for key, waiting in [*self._waiting.items()]:
-            if key[0] == framework_id:
+            owner_id, _ = key
+            if owner_id == framework_id:
                 waiting.timer.cancel()
                 self._send_until_acknowledged(key, waiting.operation, _FIRST_SECONDS)
 
@@ -136,7 +138,8 @@ class Operations:
 
         The operation is forgotten if its framework has been removed.
         """
-        framework = self._state.frameworks.get(key[0])
+        framework_id, _ = key
+        framework = self._state.frameworks.get(framework_id)
         if framework is None:
             del self._waiting[key]
             return

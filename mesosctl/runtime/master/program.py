@@ -80,7 +80,9 @@ async def run(flags: MasterFlags) -> None:
         log.warning("%s", warning)
 
     server = Server(master_options, create_storage(flags, election))
-    leadership = Leadership(server.master, election, is_mixed=bool(tls_settings and tls_settings.plain_too))
+    accepts_tls_and_plain = bool(tls_settings and tls_settings.plain_too)
+    leadership = Leadership(server.master, election, is_mixed=accepts_tls_and_plain)
+    # Before it sends anything, the server checks that this master still leads.
     server.guard = leadership.guard
     app = create_application(
         "/master",
@@ -112,7 +114,9 @@ async def run(flags: MasterFlags) -> None:
     )
 
     connections = Connections(ConnectionLimits.from_flags(flags), needs_login=bool(auth.required))
-    runner = await serve(app, address.listen_ip, address.listen_port, tls_settings, drivers.receive, None, connections)
+    runner = await serve(
+        app, address.listen_ip, address.listen_port, tls_settings, receive=drivers.receive, connections=connections
+    )
     log.info("Master %s is listening on %s:%d", master_options.info.id, address.listen_ip, address.listen_port)
 
     stop = asyncio.Event()
@@ -157,7 +161,11 @@ def create_storage(flags: MasterFlags, election: Election | None) -> Storage:
 
 def build_master_options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
     """Convert the flags to the settings of the master's core. Raises ValueError for an invalid flag."""
-    watch_hosts = bool(flags.quick_agent_detection) and not flags.given & _PING_TIMERS
+    # `flags.given` has the names of the flags that the operator has set.
+    sets_ping_timers = bool(flags.given & _PING_TIMERS)
+    sets_failover_timers = bool(flags.given & _FAILOVER_TIMERS)
+    watch_hosts = bool(flags.quick_agent_detection) and not sets_ping_timers
+
     return MasterOptions(
         info=replace(create_master_info(address), domain=flags.domain),
         allocation=parse_allocation_options(flags),
@@ -166,7 +174,7 @@ def build_master_options(flags: MasterFlags, address: ServerAddress) -> MasterOp
         max_agent_ping_timeouts=flags.max_agent_ping_timeouts,
         agent_reregister_timeout=flags.agent_reregister_timeout,
         watch_hosts=watch_hosts,
-        watch_hosts_after_failover=watch_hosts and not flags.given & _FAILOVER_TIMERS,
+        watch_hosts_after_failover=watch_hosts and not sets_failover_timers,
         agent_removal_interval=flags.agent_removal_rate_limit or 0.0,
         recovery_agent_removal_limit=flags.recovery_agent_removal_limit,
         registry_fetch_timeout=flags.registry_fetch_timeout,

@@ -7,6 +7,7 @@ have quota, and a role's quota also covers the roles below it. The checks are th
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping
 
 from mesosctl.runtime.master.offers import Offers
@@ -210,7 +211,7 @@ def _find_size_problem(name: str, value: float) -> str | None:
 
 
 def _find_value_problem(value: float) -> str | None:
-    if value != value or value in (float("inf"), float("-inf")):
+    if not math.isfinite(value):
         return "Infinite or NaN values are not supported"
     return "Negative values not supported" if value < 0 else None
 

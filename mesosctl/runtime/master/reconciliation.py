@@ -73,10 +73,13 @@ class MasterReconciliation:
             self._state.send_status_update(framework, self._make_latest_status(framework, task))
             return
 
-        since: TimeInfo | None = None
-        # An agent that has not returned yet after a failover may still run the task.
-        if agent_id in self._state.recovered or (agent_id is None and self._state.recovered):
+        # An agent that has not returned yet after a failover may still run the task. If the call names no agent, that
+        # could be any of the missing ones.
+        missing_agents = self._state.recovered
+        if agent_id in missing_agents or (agent_id is None and missing_agents):
             return
+
+        since: TimeInfo | None = None
         if agent_id in self._state.agents:
             state, message = TaskState.TASK_GONE, "Task is unknown to the agent"
         elif task_id in framework.unreachable or agent_id in self._state.unreachable:
