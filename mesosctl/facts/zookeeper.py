@@ -19,10 +19,11 @@ CONF = "/etc/zookeeper/conf"
 """The configuration directory of the server that mesosctl manages, and of Debian's packages."""
 
 _SERVER = re.compile(r"(\[[^\]]+\]|[^:;\[]+)(?::(\d+))?(?::(\d+))?")
+"""Matches `ADDRESS[:PEER_PORT[:ELECTION_PORT]]`, where an IPv6 address stands in brackets."""
 
 
 class Peer(NamedTuple):
-    """A `server.N` line of zoo.cfg: the address and ports at which the other servers reach that one."""
+    """A `server.N` line of zoo.cfg: the address and ports at which the other servers reach server N."""
 
     address: str
     peer_port: int
@@ -73,7 +74,7 @@ class ZooKeeperFacts:
     config: str = "absent"
     """The state of /etc/zookeeper/conf/zoo.cfg: `absent`, `read` or `unreadable`.
 
-    A file without a data directory counts as unreadable. If a server with its configuration elsewhere uses the
+    A file that sets no data directory counts as unreadable. If a server with its configuration elsewhere uses the
     inventory's data directory, that server's file is read instead.
     """
     settings: Mapping[str, str] = field(default_factory=dict)
@@ -98,16 +99,21 @@ class ZooKeeperFacts:
     directories: Mapping[str, DataDirectory] = field(default_factory=dict)
     """The data directories, by path."""
     moved: Mapping[tuple[str, str], str] = field(default_factory=dict)
-    """Where the files came from that an interrupted move has brought here, by directory and kind (`log` or `rest`)."""
+    """The source directory of files that were moved to a data directory, if that move was interrupted.
+
+    The key is the target directory and the kind of files: `log` for transaction logs, or `rest` for all others.
+    """
     size_mb: int = 0
-    """The size of the data. It is measured only if the inventory asks for other directories."""
+    """The size of the data. It is measured only if the inventory asks for other data directories than the current
+    ones.
+    """
     processes: tuple[ZooKeeperProcess, ...] = ()
     without_snapshot: frozenset[str] = frozenset()
     """The directories whose `version-2` has neither a snapshot nor a marker that it needs none."""
     acl_ids: frozenset[str] = field(default=frozenset(), repr=False)
     """The credentials of a secured cluster that have ever owned the data, as `USER:DIGEST`.
 
-    They are searched for only on hosts where mesosctl's server is not installed.
+    They are searched for only on hosts where mesosctl has not installed a ZooKeeper server.
     """
     foreign_scripts: frozenset[str] = frozenset()
     """The scripts, such as `zkCli.sh`, that mesosctl would install but that the host already has from another
@@ -200,6 +206,7 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
 
 
 def _parse_directory(path: str, text: str, unread: str) -> DataDirectory:
+    # The padding stands in for a missing `myid`.
     snapshots, logs, commits, identity, owner, mount, free, myid = [*text.split(" "), ""][:8]
     return DataDirectory(
         path=path,

@@ -34,7 +34,7 @@ LOG_SECONDS = 15.0
 """How long to wait for the task's first line of output."""
 _THREADS = 32
 _LISTENING, _IDLE = "probe: listening", "probe: idle: "
-"""What probe_task.sh prints when it listens on its port, and the prefix of its explanation when it cannot."""
+"""What the task (probe_task.sh) prints when it listens on its port, and the prefix of its explanation if it cannot."""
 
 
 class ProbeVerdict(StrEnum):
@@ -177,7 +177,7 @@ def _check_task_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], 
 def _find_blocked_ports(
     route: ProbeRoute, sources: Sequence[Host], tasks: Sequence[ProbeTask], pool: Executor
 ) -> dict[str, AgentProbe]:
-    """Connect from each of `sources` to each task, and return a failure for each agent that some cannot reach.
+    """Connect from each of `sources` to each task, and return a failure for each agent that some source cannot reach.
 
     A source that cannot be logged in to is ignored. Raises MesosctlError if that is true of all sources.
     """

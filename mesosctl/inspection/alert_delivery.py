@@ -28,6 +28,7 @@ DELIVERY_TIMEOUT = 120
 An Alertmanager waits 15 seconds for each peer that is ahead of it in line, and gives up on a receiver after 30 more.
 """
 _SAMPLE = re.compile(r'alertmanager_(notification\w+)_total\{.*?integration="(\w+)".*\} (\S+)')
+"""Matches a line of `/metrics`. Its groups are the counter's name, the integration and the value."""
 
 Counters = Counter[tuple[str, str]]
 """Alertmanager's notification counters, by integration and counter name."""
@@ -93,6 +94,7 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
     cluster, receivers, started = run.cluster, alertmanager.count_receivers(run.cluster), time.monotonic()
 
     def run_command(command: str) -> list[str]:
+        # `ask_one` collects only lines of the form `NONCE KEY VALUE`, and `$n` is the nonce.
         script = f'{command} | sed "s/^/$n line /"\n'
         return list(ask_one(run, host, script, PrintedValues, timeout=run.options.host_timeout).all("line"))
 
@@ -101,8 +103,8 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
             run_command(f"{alertmanager.build_request(cluster, '/metrics')} | grep '^alertmanager_notif.*_total'")
         )
 
-    # The test alert bypasses Prometheus, but real alerts come from there. So first check that it is running and set up
-    # to send them.
+    # The test alert bypasses Prometheus, but real alerts come from there. So first check that Prometheus is running and
+    # set up to send them, in which case its configuration has the path of the password file for Alertmanager.
     ask_prometheus = configuration.build_prometheus_request(cluster, "/api/v1/status/config")
     if not run_command(f"{ask_prometheus} | grep -oF {configuration.ALERTS_PASSWORD}"):
         fix = "run mesosctl bootstrap and mesosctl start-cluster"

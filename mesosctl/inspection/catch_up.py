@@ -1,8 +1,9 @@
 """Updates this machine's cached knowledge of a cluster from the cluster's servers.
 
-The servers (the hosts with ZooKeeper, a master or Marathon) keep the cluster's *record* and secrets. Each machine that
-runs mesosctl caches them in a state folder for that cluster. This module is for commands that do not gather the hosts'
-facts themselves, and so would otherwise work with a missing or outdated cache.
+The servers (the hosts with ZooKeeper, a master or Marathon) keep the cluster's secrets and its *record*, which lists
+its hosts with their roles and addresses. Each machine that runs mesosctl caches them in a state folder for that
+cluster. This module is for commands that do not query the hosts for their *facts* anyway, and so would otherwise work
+with a missing or outdated cache.
 """
 
 from __future__ import annotations
@@ -54,12 +55,13 @@ def catch_up(declared: DeclaredCluster) -> Record | None:
 
 
 def separate_state_folder(declared: DeclaredCluster) -> str:
-    """Give the cluster its own state folder, if it has been using that of another cluster with the same name.
+    """Give the cluster its own state folder, if it has been using the folder of another cluster with the same name.
 
     Returns a note for the operator, and the caller must then read the inventory again. Returns "" if nothing had to
     change.
     """
     cluster = resolve_cluster(declared)
+    # Ask the hosts only if the folder looks like another cluster's.
     facts = _gather_facts(cluster, cluster.hosts) if folder.is_in_doubt(cluster) else {}
     if not folder.must_move(cluster, facts):
         return ""

@@ -1,7 +1,8 @@
 """The part of `mesosctl doctor` that uses apps as a client would: by URL, by DNS name and by virtual IP (VIP).
 
-`run_probes` runs the probes of `probe_clients.py` on the hosts of the ingress and of the DNS service. `ClientWays`
-holds their results, and turns the failures into the problems that `doctor` lists.
+`run_probes` runs the probes of `probe_clients.py` on the hosts of the ingress (the HTTP load balancer) and of the DNS
+service (the role `names`). `ClientWays` holds their results, and turns the failures into the problems that `doctor`
+lists.
 """
 
 from __future__ import annotations
@@ -48,13 +49,14 @@ class ClientWays:
     def find_causes(self, troubled_apps: Collection[str]) -> Iterator[Problem]:
         """Yield one problem for each kind of failure that the probes found.
 
-        A task that does not answer is left out if its app is in `troubled_apps`, because `doctor` already lists that
-        app with a reason.
+        A URL whose task does not answer is not reported if its app is in `troubled_apps`, because `doctor` already
+        lists that app with a reason.
         """
         if proxied := [probe for probe in self.names if probe.result is NameResult.PROXIED]:
             yield _make_problem("names-unusable", "tasks cannot use names or VIPs", proxied, "mesos-agent", _EXEMPT)
 
         if failed := [probe for probe in self.names if probe.failure and probe.result is not NameResult.PROXIED]:
+            # The client `command` stands for a task that runs outside of any container.
             only_lookups = all((probe.client, probe.result) == ("command", NameResult.NO_NAME) for probe in failed)
             fix = _HOST_LOOKUPS if only_lookups else ""
             yield _make_problem("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names", fix)
@@ -72,7 +74,7 @@ class ClientWays:
 def run_probes(run: Run, faulty: Collection[str]) -> ClientWays:
     """Run the probes on the hosts with the role `names` or `ingress`, and return the results.
 
-    The hosts in `faulty` are left out, because a probe there would only time out and repeat a known fault.
+    The hosts in `faulty` are skipped, because a probe there would only time out and repeat a known fault.
     """
 
     def build_program(host: Host) -> str:
@@ -80,6 +82,7 @@ def run_probes(run: Run, faulty: Collection[str]) -> ClientWays:
             Role.NAMES: probe_clients.build_names_program(run.cluster),
             Role.INGRESS: probe_clients.build_urls_program(),
         }
+        # `tell` reports each line of a probe's output under the role as its key.
         return "".join(
             f'(\n{text}\n) </dev/null | while read -r _line; do tell {role} "$_line"; done\n'
             for role, text in programs.items()

@@ -23,7 +23,7 @@ def build_ca_query(cluster: Cluster) -> str:
 
 
 def check_up_to_date(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Problem | None:
-    """Return a problem if this machine lacks something to manage the secured cluster, and otherwise None.
+    """Return a problem if this machine's inventory or secrets do not match the CAs that the hosts trust, or else None.
 
     `answers` has each host's output of `build_ca_query`.
     """
@@ -32,10 +32,10 @@ def check_up_to_date(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> 
 
 
 def makes_status_misleading(refusal: Problem | None) -> bool:
-    """Whether a refusal of the identity checks means that the status which the hosts report is meaningless.
+    """Whether a mismatch between this machine and the hosts makes the status that the hosts report meaningless.
 
-    That is so only if the inventory is wrong. Outdated secrets do not matter, because each host queries its services
-    with its own passwords.
+    That is so only if the inventory is wrong: it does not know that the cluster is secured, or it lists the wrong
+    hosts. Outdated secrets do not matter, because each host queries its services with its own passwords.
     """
     return refusal is not None and refusal.id in (
         authority.CLUSTER_SECURED,

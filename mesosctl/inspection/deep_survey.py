@@ -1,7 +1,7 @@
 """Gathers the detailed ("deep") facts about the hosts that `mesosctl check` and `mesosctl doctor` need.
 
-For these facts the hosts try to connect to each other. They must know each other's real addresses and SSH ports for
-that, so the facts may have to be gathered more than once.
+To produce these facts, the hosts try to connect to each other. They need each other's real addresses and SSH ports,
+which are themselves found from the facts. So the facts may have to be gathered more than once.
 """
 
 from __future__ import annotations

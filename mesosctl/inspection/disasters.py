@@ -1,7 +1,8 @@
 """Recognizes the two failures of ZooKeeper that no restart repairs: lost data, and a lost quorum.
 
 `status`, `doctor`, `start-cluster`, `bootstrap` and the `recover` commands all use this module, so that they agree.
-`facts` is what each reachable host has reported, by host name.
+`facts` is what each reachable host has reported, by host name. "Bundled" means mesosctl's own implementation of Mesos
+and Marathon. A data directory has `commits` if clients have written data to it.
 
 Empty data directories show a loss only until ZooKeeper starts again, which systemd may do by itself. After that, the
 evidence is on the agents: they run tasks of a Marathon whose framework id is not in ZooKeeper.
@@ -29,7 +30,10 @@ from mesosctl.tasks.zookeeper.members import find_emptied_servers, get_server_da
 
 LOST_DATA, NO_QUORUM = "zookeeper-data", "no-quorum"
 FRAMEWORK_NODE = f"/registry/{zlib.crc32(b'framework') % 64:02x}/framework"
-"""The znode below `marathon.zk_path` in which mesosctl's own ("bundled") Marathon keeps its framework id."""
+"""The znode below `marathon.zk_path` in which the bundled Marathon keeps its framework id.
+
+That Marathon spreads its keys over 64 folders, by their checksum.
+"""
 ABANDONED_NODE = "/abandoned"
 """The znode below `marathon.zk_path` with the ids of former Marathons whose state the operator has given up."""
 CONNECT_SECONDS = 10
@@ -70,7 +74,7 @@ def detect_emptied_majority(
 ) -> Problem | None:
     """Return a problem if the reachable servers can form a quorum only with servers that were reinstalled or emptied.
 
-    Every server without facts must be known to be unreachable, and not merely left out of the run.
+    Every server without facts must be in `unreachable`. Nothing is reported if a server was merely not contacted.
     """
     servers = minority.find_minority(cluster, facts)
     were_all_asked = servers and set(servers.silent) <= set(unreachable)
@@ -163,12 +167,13 @@ def _find_forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers:
     try:
         current, abandoned = read_framework_ids(cluster, servers)
     except MesosctlError:
-        # The login is wrong or a server is failing. Other checks report that.
+        # The credentials are wrong or a server is failing. Other checks report that.
         return []
 
     if any(task.framework_id == current for task in tasks):
-        # A stopped agent may have missed the end of an old framework. It stops those tasks once it registers again, so
-        # they prove nothing.
+        # ZooKeeper knows the current Marathon, so only the tasks on running agents count. A stopped agent may have
+        # missed the removal of an old framework. It stops that framework's tasks once it registers again, so they prove
+        # nothing.
         tasks = [task for task in tasks if AGENT in facts[task.host].running]
     return [task for task in tasks if task.framework_id not in (current, *abandoned)]
 

@@ -1,7 +1,7 @@
 """Reports the file systems that are full or filling up, for `mesosctl status` and `mesosctl doctor`.
 
 Only the file systems that the cluster's services write to are measured. `build_query` makes the shell script for a
-host, and `parse_answer` reads its output.
+host, and `parse_answer` reads its output. "Headroom" is the fraction of a disk that a Mesos agent tries to keep free.
 """
 
 from __future__ import annotations
@@ -19,13 +19,14 @@ from mesosctl.shared.disk_space import DEFAULT_HEADROOM, DiskSpace, Pressure
 from mesosctl.tasks.status import HostStatus
 
 FILLING = "disk-filling"
+"""The id of the warning about a disk that is filling up."""
 MAKE_ROOM = "free some space there; services that exited because of it restart automatically"
 
 
 def build_query(cluster: Cluster, host: Host) -> str:
     """Return the shell script that prints the free space of the file systems that a host's services write to.
 
-    An agent's MOUNT disks are left out, because each belongs to one app, which may fill it on purpose.
+    An agent's MOUNT disks are not measured, because each belongs to one app, which may fill it on purpose.
     """
     folders, has_docker = list_data_folders(cluster, host), False
     if host.has(Role.AGENT):
@@ -55,7 +56,7 @@ def find_full_disks(disks: Mapping[str, DiskSpace]) -> Iterator[Problem]:
 def find_warnings(cluster: Cluster, hosts: Iterable[HostStatus]) -> list[Problem]:
     """Return a warning for each disk that is filling up, but not full yet.
 
-    An agent already deletes dispensable files at that level, so the warning means that this was not enough.
+    An agent already deletes dispensable files from such a disk, so the warning means that deleting them was not enough.
     """
     problems = (problem for status in hosts for problem in find_problems(cluster, status).values())
     return merge_problems(problem for problem in problems if problem.id == FILLING)

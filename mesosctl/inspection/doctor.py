@@ -3,8 +3,16 @@
 Its input is the hosts' facts, the findings of `mesosctl check`, and the result of `mesosctl status`. `doctor_run.py`
 collects these, and adds the causes that need further requests.
 
-Symptoms of another cause are left out, such as a service that fails on a full disk, or a quorum that is lost because
-its hosts are unreachable. For that purpose, many functions here get `explained`: the hosts that already have a cause.
+Symptoms of another cause are not reported, such as a service that fails on a full disk, or a quorum that is lost
+because its hosts are unreachable. For that purpose, many functions here get `explained`: the hosts that already have a
+cause.
+
+Words used here:
+
+- component: a part of the stack that runs as a service, such as ZooKeeper or Marathon.
+- standing: what one host's service reports about itself. A component's "health" is the verdict on all its hosts.
+- disasters: ZooKeeper has lost its data or its quorum.
+- vault: the certificates and passwords of a secured cluster, as stored on this machine.
 """
 
 from __future__ import annotations
@@ -133,8 +141,9 @@ def describe_effects(status: ClusterStatus) -> list[str]:
 
 
 def fetch_installed_certificates(run: Run) -> dict[str, str]:
-    """Return the certificate on each host as PEM. On a host that missed a renewal, it differs from this machine's
-    copy.
+    """Return the certificate that is installed on each host, as PEM.
+
+    On a host that missed a renewal, it differs from this machine's copy.
     """
     if not run.cluster.mesos.tls:
         return {}
@@ -149,7 +158,7 @@ def _collect_hosts(causes: Iterable[Problem]) -> set[str]:
 
 
 def _with_command(cause: Problem) -> Problem:
-    """Return the cause with its command from `COMMANDS`, if any, appended to the fix."""
+    """Return the cause with its command from `DIAGNOSTIC_COMMANDS`, if any, appended to the fix."""
     command = COMMANDS.get(cause.id, "").format(hosts=",".join(cause.hosts[:SHOWN]))
     return replace(cause, fix="; ".join(filter(None, (cause.fix, command))))
 
@@ -170,16 +179,16 @@ def _find_outdated_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
 
 
 def _select_check_errors(findings: Iterable[Problem]) -> Iterator[Problem]:
-    """Return the errors among the findings that `CHECKS` lists, in its order and with its titles."""
+    """Return the errors among the findings that `CHECK_TITLES` lists, in its order and with its titles."""
     errors = [finding for finding in findings if finding.severity is Severity.ERROR]
     return (replace(error, title=title) for id, title in CHECKS.items() for error in errors if error.id == id)
 
 
 def _select_host_problems(status: ClusterStatus, explained: set[str], checks: Iterable[Problem]) -> Iterator[Problem]:
-    """Yield the problems that `status` found on each host, such as services that keep exiting, without symptoms.
+    """Yield the problems that `status` found on each host, such as services that keep exiting, but no symptoms.
 
     A host with a full or missing disk reports only that. Any other host in `explained` reports nothing. A problem is
-    also left out if it is a symptom of one of the failed `checks`, such as a port that is in use.
+    also omitted if it is a symptom of one of the `check_errors`, such as a port that is in use.
     """
     failed = {(check.id, name) for check in checks for name in check.hosts}
     for host in status.hosts:
@@ -203,9 +212,7 @@ def _check_declared_certificates(cluster: Cluster, now: datetime) -> Iterator[Pr
 
 
 def _check_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
-    """Yield the causes in a secured cluster's stored secrets: expiring certificates, and unfinished changes of
-    security.
-    """
+    """Yield the causes in the vault: expiring certificates, and unfinished changes of security."""
     stored = vault.read(ClusterState(cluster.state_dir))
     certified = stored.hosts if stored else {}
     expiries = {name: datetime.fromtimestamp(certificate.until, UTC) for name, certificate in certified.items()}
@@ -366,10 +373,11 @@ def _find_healthy_hosts(component: Component, status: ClusterStatus) -> set[str]
 
 
 def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -> bool:
-    """Whether `health` is that of the masters, and they lack only agents whose hosts already have a cause."""
+    """Whether `health` is the masters' health, and they lack only agents whose hosts already have a cause."""
     if not isinstance(health, Masters):
         return False
     absent = [host for host in cluster.with_role(Role.AGENT) if host.name in explained]
+    # Would the masters be healthy if those agents were registered?
     return replace(health, agents=health.agents + len(absent)).healthy
 
 

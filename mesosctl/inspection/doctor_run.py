@@ -1,7 +1,10 @@
 """Runs `mesosctl doctor`: gathers the hosts' facts, queries the services, probes the agents, and lists the causes.
 
 A *cause* is a problem that keeps the cluster from being healthy, with its evidence and a fix. `examine` is the entry
-point. It starts with the causes from `doctor.py`, and adds those of the other modules of this package.
+point. It starts with the causes from `doctor.py`, and adds the causes that the other modules of this package find.
+
+An *identity refusal* is a sign that this machine's inventory or secrets do not belong to these hosts. A *disaster* is
+the loss of ZooKeeper's data or quorum.
 """
 
 from __future__ import annotations
@@ -54,8 +57,9 @@ class Examination:
     ways: ClientWays = field(default_factory=ClientWays)
     """The results of requesting apps by URL, DNS name and virtual IP."""
     old_proxy_tasks: Sequence[OutdatedTask] = ()
-    """Tasks that still have old proxy settings. They are not a fault of the cluster, and may not use the proxy at
-    all.
+    """Tasks that still have old proxy settings.
+
+    They are not a fault of the cluster, and may not use the proxy at all.
     """
     warnings: Sequence[Problem] = ()
     """Problems that will become causes if nothing is done. The cluster still counts as healthy."""
@@ -93,7 +97,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes = diagnose(
         cluster, run.facts, run_fault_checks(cluster, run.facts, failures), status, certificates=certificates
     )
-    # After a refusal, the master may be that of another cluster, so it is not asked.
+    # Add details about unreachable agents from the master. After a refusal, that may be another cluster's master, so it
+    # is not asked.
     if not identity_refusals:
         causes = lost_agents.explain(cluster, status, causes)
 
@@ -103,8 +108,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     ways = client_ways.run_probes(run, find_faulty_hosts(causes)) if may_probe else ClientWays()
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
 
-    # Add the remaining causes. An agent whose host has a new address is still registered at the old one, and must not
-    # be reported as unlisted too.
+    # Add the remaining causes. `status.unlisted` has the registered agents that the inventory does not list. An agent
+    # whose host has a new address is still registered at the old one, and must not be reported as unlisted too.
     unlisted = () if any(cause.id == "address" for cause in causes) else status.unlisted
     causes = [
         *map(_convert_refusal, identity_refusals),
@@ -127,7 +132,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
 
     orphans = orphaned_volumes.find_orphaned(cluster, run.facts, status)
     causes += orphans.list_causes()
-    # With any other cause, stuck apps may be mere symptoms.
+    # Report stuck apps only if nothing else is broken, because they may be mere symptoms of any other cause.
     if all(cause.title == ENDS_SOON for cause in causes):
         causes += work_causes.find_stuck_apps(cluster, status, _find_crowded_out_apps(cluster, status))
     causes += work_causes.find_held_apps_and_jobs(status)
@@ -138,7 +143,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes = largest_volumes.add_to(causes, volume_lines)
     warnings = largest_volumes.add_to(disks.find_warnings(cluster, status.hosts), volume_lines)
     warnings += empty_volumes.find_warnings(cluster, status)
-    # In an unhealthy cluster, a server may not answer and agents may be missing.
+    # Warn about apps that depend on a single host. Do so only in a healthy cluster, because otherwise a server may not
+    # answer and agents may be missing.
     if status.green:
         warnings += spread.find_warnings(cluster)
 
@@ -178,7 +184,7 @@ def _list_affected_hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set
 
 
 def _convert_refusal(refusal: Problem) -> Problem:
-    """Return a refusal of the identity checks as a cause, with `doctor`'s id and title."""
+    """Return an identity refusal as a cause, with `doctor`'s id and title."""
     if refusal.id == authority.CLUSTER_SECRETS:
         return replace(refusal, id="secrets", title="missing secrets")
     return replace(refusal, id="identity", title="the inventory does not match the hosts")

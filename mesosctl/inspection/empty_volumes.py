@@ -21,8 +21,9 @@ from mesosctl.tasks.marathon.component import MarathonHealth
 
 ID = "started-empty"
 WARNED_SECONDS = 7 * 86400
-"""How long after a loss the warning is shown. It ends by itself, because an app such as a replica may get its data back
-elsewhere.
+"""How long after a loss the warning is shown.
+
+The warning ends by itself, because an app such as a database replica may get its data back without a restore.
 """
 
 
@@ -41,6 +42,7 @@ def find_warnings(cluster: Cluster, status: ClusterStatus) -> list[Problem]:
 
     try:
         with closing(ClusterApis(cluster, via_ssh=True)) as apis:
+            # Marathon calls an instance with a persistent volume "resident".
             losses = Residents(apis.marathon).list_lost()
     except MesosctlError:
         # Other findings explain why Marathon does not answer.

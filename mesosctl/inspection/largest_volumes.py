@@ -53,7 +53,7 @@ def describe_troubled_disks(run: Run, hosts: Sequence[HostStatus]) -> VolumeLine
 
 
 def add_to(problems: Iterable[Problem], lines: VolumeLines) -> list[Problem]:
-    """Return the problems, with the lines about their disks appended to the evidence."""
+    """Return the problems, with the lines about their disks on the first few hosts appended to their text."""
     extended = []
     for problem in problems:
         about_disks = [lines[host, problem.text] for host in problem.hosts if (host, problem.text) in lines]

@@ -53,7 +53,10 @@ class LogLine:
 
 
 def find_component(name: str) -> Component:
-    """Return the component whose service or role has this name. Raises UsageError if there is none."""
+    """Return the component (ZooKeeper, Marathon and so on) whose service or role has this name, or its plural.
+
+    Raises UsageError if there is none.
+    """
     for component in COMPONENTS:
         if {name, name.removesuffix("s")} & {component.service, component.role}:
             return component
@@ -77,7 +80,8 @@ def parse_since(text: str) -> Since:
 class LogReader(PrintedValues):
     """Parses the output of logs.sh on one host, and calls `take` with a `LogLine` for each line of a log.
 
-    `mask` hides secrets in a line. `nonce` is the prefix that marks the script's own output.
+    The script prints such a line as `NONCE file TEXT` or `NONCE journal TEXT`, where `nonce` is a random word that
+    marks the script's own output. `mask` hides secrets in a line.
     """
 
     def __init__(self, host: str, nonce: str, mask: Callable[[str], str], take: Callable[[LogLine], None]) -> None:
