@@ -155,8 +155,11 @@ class ZooKeeperFacts:
         for key, value in self.settings.items():
             number = key.removeprefix("server.")
             match = _SERVER.match(value)
-            if number != key and number.isdigit() and match:
-                peers[int(number)] = Peer(match[1].strip(), int(match[2] or 2888), int(match[3] or 3888))
+            if key.startswith("server.") and number.isdigit() and match:
+                # 2888 and 3888 are ZooKeeper's usual ports.
+                peers[int(number)] = Peer(
+                    address=match[1].strip(), peer_port=int(match[2] or 2888), election_port=int(match[3] or 3888)
+                )
         return peers
 
     def get_directory(self, path: str) -> DataDirectory:
@@ -166,7 +169,8 @@ class ZooKeeperFacts:
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/zookeeper.sh` reads."""
-    data, log = cluster.zookeeper.data_dir, cluster.zookeeper.data_log_dir or cluster.zookeeper.data_dir
+    data = cluster.zookeeper.data_dir
+    log = cluster.zookeeper.data_log_dir or cluster.zookeeper.data_dir
     is_server = host.has(Role.ZOOKEEPER)
     return {
         "zk_conf": CONF,
@@ -183,6 +187,11 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
     records = frozenset(path for _, path in answer.pairs("zookeeper_record"))
     unread = dict(answer.pairs("zookeeper_unread"))
 
+    moved: dict[tuple[str, str], str] = {}
+    for path, text in answer.pairs("zookeeper_moved"):
+        kind, _, source = text.partition(" ")
+        moved[path, kind] = source
+
     return ZooKeeperFacts(
         config=config or "absent",
         settings=dict(answer.pairs("zookeeper_setting")),
@@ -196,7 +205,7 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
             path: _parse_directory(path, text, unread.get(path, ""))
             for path, text in answer.pairs("zookeeper_directory")
         },
-        moved={(path, text.split(" ")[0]): text.partition(" ")[2] for path, text in answer.pairs("zookeeper_moved")},
+        moved=moved,
         size_mb=int(answer.first("zookeeper_size") or 0),
         processes=tuple(_parse_process(text) for text in answer.all("zookeeper_process")),
         without_snapshot=frozenset(answer.all("zookeeper_no_snapshot")),

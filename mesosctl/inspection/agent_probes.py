@@ -94,20 +94,26 @@ def probe_over(
     login = endpoints.find_login(cluster, Role.MASTER)
 
     def connect(url: str) -> HttpServer:
-        # For a master's URL, this is the same as `login`.
+        # Each agent may have a password of its own. For a master's URL, this returns the same as `login`.
         server_login = endpoints.find_agent_login(cluster, url)
         return HttpServer(url, login=server_login, authorities=endpoints.get_ca_certificates(cluster), dial=route.dial)
 
     urls = [endpoints.build_service_url(cluster, host, Role.MASTER) for host in masters]
-    info = {"name": NAME, "user": cluster.hardening.task_user or cluster.marathon.flags.get("mesos_user", "root")}
+    framework_info = {
+        "name": NAME,
+        "user": cluster.hardening.task_user or cluster.marathon.flags.get("mesos_user", "root"),
+    }
 
     pool = ThreadPoolExecutor(_THREADS)
     try:
-        endpoints.require_vault(cluster)
-        with TransientFramework(connect, urls, info | ({"principal": login.user} if login else {})) as framework:
+        endpoints.require_vault(cluster)  # a secured cluster's certificates and passwords must be on this machine
+        principal = {"principal": login.user} if login else {}
+        with TransientFramework(connect, urls, framework_info | principal) as framework:
             registered = Master(connect, [framework.leader]).agents()
             tasks = [_prepare_task(cluster, host, registered) for host in agents]
             launch(framework, {task.agent_id: task for task in tasks}, pool)
+
+            # A task that listens has no result yet, because its port is still to be tested.
             results = list(pool.map(lambda task: _check_task_log(cluster, task, connect), tasks))
             listening = [task for task, result in zip(tasks, results, strict=True) if result is None]
             blocked = _find_blocked_ports(route, marathons, listening, pool)
@@ -135,7 +141,7 @@ def _prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> 
         task.skipped = "it is drained"
     elif not agent or not agent.connected:
         task.skipped = "it is not registered"
-    elif any(agent.free[name] < need - 1e-6 for name, need in NEEDS.items()):
+    elif any(agent.free[name] < need - 1e-6 for name, need in NEEDS.items()):  # allowing for rounding errors
         task.skipped = "it is full"
     elif "mesos" not in agent_flags(cluster, host).get("containerizers", "mesos"):
         task.skipped = "it runs only Docker containers"
@@ -182,10 +188,13 @@ def _find_blocked_ports(
     A source that cannot be logged in to is ignored. Raises MesosctlError if that is true of all sources.
     """
     targets = [(task.host.address, task.port) for task in tasks]
-    attempts = {source.name: pool.submit(route.try_connections, source, targets) for source in sources if targets}
-    # If all attempts raised an error, keep them, so that `result()` raises it.
-    answered = {name: attempt for name, attempt in attempts.items() if not attempt.exception()} or attempts
-    failures = {name: attempt.result() for name, attempt in answered.items()}
+    if not targets:
+        return {}
+
+    attempts = {source.name: pool.submit(route.try_connections, source, targets) for source in sources}
+    answered = {name: attempt for name, attempt in attempts.items() if not attempt.exception()}
+    # If every attempt has raised an error, use the failed attempts, so that `result()` raises the first error.
+    failures = {name: attempt.result() for name, attempt in (answered or attempts).items()}
 
     blocked = {}
     for task, target in zip(tasks, targets, strict=True):

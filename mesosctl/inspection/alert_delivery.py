@@ -78,7 +78,9 @@ def send_test(run: Run, hosts: list[Host]) -> list[AlertDelivery]:
 
     def send_from_host(host: Host) -> None:
         results[host.name] = [
-            AlertDelivery(host.name, alertmanager.INTEGRATIONS[integration], not error, run.mask(error))
+            AlertDelivery(
+                host.name, alertmanager.INTEGRATIONS[integration], delivered=not error, message=run.mask(error)
+            )
             for integration, error in _test_delivery(run, host).items()
         ]
 
@@ -91,7 +93,9 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
 
     Returns an error message for each integration, which is "" if the alert was delivered.
     """
-    cluster, receivers, started = run.cluster, alertmanager.count_receivers(run.cluster), time.monotonic()
+    cluster = run.cluster
+    receivers = alertmanager.count_receivers(cluster)  # by integration
+    started = time.monotonic()
 
     def run_command(command: str) -> list[str]:
         # `ask_one` collects only lines of the form `NONCE KEY VALUE`, and `$n` is the nonce.
@@ -111,12 +115,10 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
         return dict.fromkeys(receivers, f"{configuration.SERVICE} is not running, or lacks the receivers; {fix}")
 
     before = fetch_counters()
-    posted = (
-        run_command(alertmanager.build_request(cluster, "/api/v2/alerts", _build_test_alert(cluster, host)))
-        if before
-        else []
-    )
-    if not posted or " 200 " not in posted[0]:
+    response: list[str] = []
+    if before:  # no counters means that Alertmanager has not answered
+        response = run_command(alertmanager.build_request(cluster, "/api/v2/alerts", _build_test_alert(cluster, host)))
+    if not response or " 200 " not in response[0]:
         return dict.fromkeys(receivers, f"{alertmanager.SERVICE} does not answer; mesosctl bootstrap starts it")
 
     verdicts: dict[str, bool | None] = dict.fromkeys(receivers)
@@ -127,6 +129,7 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
             name: judge_delivery(change, name, receivers[name]) for name in receivers if verdicts[name] is None
         }
 
+    # Read the errors that were logged since the test began, with a margin of five seconds.
     log = run_command(alertmanager.build_error_query(round(time.monotonic() - started) + 5))
     return {name: _explain_result(name, delivered, log) for name, delivered in verdicts.items()}
 
@@ -146,7 +149,8 @@ def read_counters(lines: list[str]) -> Counters:
     """Parse lines of Alertmanager's `/metrics`, and add up the notification counters of each integration."""
     counters: Counters = Counter()
     for match in filter(None, map(_SAMPLE.fullmatch, lines)):
-        counters[match[2], match[1]] += round(float(match[3]))
+        counter_name, integration, value = match.groups()
+        counters[integration, counter_name] += round(float(value))
     return counters
 
 

@@ -29,10 +29,13 @@ def is_behind(cluster: Cluster) -> bool:
     No host is contacted, so a cache that is merely outdated is not noticed.
     """
     state = ClusterState(cluster.state_dir)
-    if cluster.vault and not state.secrets.exists():
+    if cluster.vault and not state.secrets.exists():  # only a secured cluster has a vault of secrets
         return True
+
     if record := read_cached(state):
-        return not {host.entry for host in cluster.hosts} <= {*record.roles, *record.other_addresses}
+        # A host's `entry` is the name or address by which the inventory lists it. `record.roles` has them as keys.
+        recorded = {*record.roles, *record.other_addresses}
+        return any(host.entry not in recorded for host in cluster.hosts)
     return not all(host.host_keys and is_address(host.ip) for host in cluster.hosts)
 
 
@@ -47,8 +50,10 @@ def catch_up(declared: DeclaredCluster) -> Record | None:
     if not facts:
         return None
 
-    cluster = resolve_cluster(cache.adopt_recorded_name(cluster, facts) or cluster, facts, refresh_only=True)
-    if identity_checks.find_refusals(cluster, facts):
+    # An inventory without a name gets the one that the servers have recorded.
+    named = cache.adopt_recorded_name(cluster, facts) or cluster
+    cluster = resolve_cluster(named, facts, refresh_only=True)
+    if identity_checks.find_refusals(cluster, facts):  # reasons to believe that these are another cluster's servers
         return None
     cache.refresh(cluster, facts)
     return cluster.record
@@ -67,11 +72,15 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
         return ""
 
     others = list_some(sorted(folder.find_foreign_servers(cluster, facts)), "servers")
+    new_folder = folder.move_to_own_folder(cluster, facts)
     note = (
         f"this machine knows another cluster named {cluster.name} ({others}), so this one keeps its passwords and "
-        f"keys in {folder.move_to_own_folder(cluster, facts)}"
+        f"keys in {new_folder}"
     )
-    if any(host.enabled for host in facts.values()) or folder.is_rebuilt(cluster, facts):
+
+    # New secrets are generated only if no host has services yet, and none were imported to rebuild the cluster.
+    is_installed = any(host_facts.enabled for host_facts in facts.values())
+    if is_installed or folder.is_rebuilt(cluster, facts):
         return note
     return f"{note}. They will be new, unless you first run: mesosctl state import FILE"
 

@@ -31,13 +31,13 @@ def check_up_to_date(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> 
     return authority.check_machine_is_current(cluster, trusted)
 
 
-def makes_status_misleading(refusal: Problem | None) -> bool:
+def makes_status_misleading(mismatch: Problem | None) -> bool:
     """Whether a mismatch between this machine and the hosts makes the status that the hosts report meaningless.
 
     That is so only if the inventory is wrong: it does not know that the cluster is secured, or it lists the wrong
     hosts. Outdated secrets do not matter, because each host queries its services with its own passwords.
     """
-    return refusal is not None and refusal.id in (
+    return mismatch is not None and mismatch.id in (
         authority.CLUSTER_SECURED,
         identity.OTHER_CLUSTER,
         identity.OTHER_MEMBER,

@@ -25,10 +25,10 @@ def gather_deeply(run: Run, *, prerequisites: bool = True) -> None:
         _update_targets(run)
 
     run.gather(deep=True, prerequisites=prerequisites)
-    tried = run.cluster
+    previous_cluster = run.cluster
     _update_targets(run)
     # If the facts have revealed other addresses or ports, the hosts have tried the wrong ones.
-    if _list_targets(tried) != _list_targets(run.cluster):
+    if _list_targets(previous_cluster) != _list_targets(run.cluster):
         run.gather(deep=True, prerequisites=prerequisites)
 
     confirm_findings(run)

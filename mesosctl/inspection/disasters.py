@@ -56,7 +56,8 @@ def detect_lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     silent = [name for name in servers if name in unreachable]
     survivors = [name for name in servers if name in facts and get_server_data(cluster, facts[name]).commits]
-    if not survivors or list_serving_hosts(cluster, facts) or len(servers) - len(silent) >= majority(len(servers)):
+    enough_are_reachable = len(servers) - len(silent) >= majority(len(servers))
+    if not survivors or list_serving_hosts(cluster, facts) or enough_are_reachable:
         return None
 
     return Problem(
@@ -76,9 +77,11 @@ def detect_emptied_majority(
 
     Every server without facts must be in `unreachable`. Nothing is reported if a server was merely not contacted.
     """
-    servers = minority.find_minority(cluster, facts)
-    were_all_asked = servers and set(servers.silent) <= set(unreachable)
-    return servers.to_problem(cluster) if servers and were_all_asked else None
+    ensemble = minority.find_minority(cluster, facts)
+    if not ensemble:
+        return None
+    were_all_contacted = set(ensemble.silent) <= set(unreachable)
+    return ensemble.to_problem(cluster) if were_all_contacted else None
 
 
 def detect_lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
@@ -115,13 +118,18 @@ def detect_reinstalled_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> 
     This does not stop `bootstrap`, because it has to install the servers before anything can be restored.
     """
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
-    if not servers or not facts.keys() >= set(servers) or list_serving_hosts(cluster, facts):
+    have_all_answered = all(name in facts for name in servers)
+    if not servers or not have_all_answered or list_serving_hosts(cluster, facts):
         return None
 
     # Look at all hosts, because a server that is about to leave the ensemble may still have the data.
-    directories = (get_server_data(cluster, host) for host in facts.values())
-    agents = (host.mesos.agent for host in facts.values() if host.identity.record)
-    if any(data.commits or data.unread for data in directories) or not any(agent and agent.started for agent in agents):
+    directories = (get_server_data(cluster, host_facts) for host_facts in facts.values())
+    if any(data.commits or data.unread for data in directories):  # an unreadable directory may have data
+        return None
+
+    # Only agents count whose host is recorded as part of a cluster that mesosctl has set up.
+    agents = (host_facts.mesos.agent for host_facts in facts.values() if host_facts.identity.record)
+    if not any(agent and agent.started for agent in agents):
         return None
 
     evidence = f"ZooKeeper has no data on {host_list(list(servers), 60)}, although the cluster has run before"
@@ -147,7 +155,8 @@ def read_framework_ids(cluster: Cluster, servers: Sequence[Host] = ()) -> tuple[
 
         def read_node(node: str) -> str:
             try:
-                return str(client.get(cluster.marathon.zk_path + node)[0].decode(errors="replace"))
+                content, _ = client.get(cluster.marathon.zk_path + node)
+                return str(content.decode(errors="replace"))
             except NoNodeError:
                 return ""
 
@@ -159,9 +168,9 @@ def _find_forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers:
 
     The result is empty if that cannot be determined.
     """
-    marathons = [surveyed.mesos.marathon for surveyed in facts.values() if surveyed.mesos.marathon]
+    marathons = [host_facts.mesos.marathon for host_facts in facts.values() if host_facts.mesos.marathon]
     tasks = list_marathon_tasks(cluster, facts)
-    if not tasks or not marathons or not all(_has_id_in_zookeeper(cluster, surveyed) for surveyed in marathons):
+    if not tasks or not marathons or not all(_has_id_in_zookeeper(cluster, marathon) for marathon in marathons):
         return []
 
     try:

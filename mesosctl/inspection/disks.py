@@ -28,7 +28,8 @@ def build_query(cluster: Cluster, host: Host) -> str:
 
     An agent's MOUNT disks are not measured, because each belongs to one app, which may fill it on purpose.
     """
-    folders, has_docker = list_data_folders(cluster, host), False
+    folders = list_data_folders(cluster, host)
+    has_docker = False
     if host.has(Role.AGENT):
         agent = cluster.agent(host)
         folders += [disk.path for disk in agent.disks if disk.type is DiskType.PATH]
@@ -71,6 +72,7 @@ def find_problems(cluster: Cluster, status: HostStatus) -> dict[str, Problem]:
     for mount_point, space in status.disks.items():
         if space.is_full:
             problems[mount_point] = _make_full_problem(mount_point, space)
+        # FILLING means that the free space is close to the headroom, and SHORT that it is less.
         elif space.pressure(max(headroom, DEFAULT_HEADROOM)) in (Pressure.FILLING, Pressure.SHORT):
             problems[mount_point] = _make_filling_warning(host, mount_point, space, headroom)
     return problems

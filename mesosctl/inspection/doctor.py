@@ -92,20 +92,18 @@ def diagnose(
     `findings` come from `mesosctl check`. `certificates` has the PEM certificate that each host has installed.
     """
     now = now or datetime.now(UTC)
-    lost, checks = (
-        status.disasters or list(_find_emptied_zookeepers(cluster, facts)),
-        list(_select_check_errors(findings)),
-    )
-    reverted = list(_find_outdated_secrets(cluster, facts))
+    zookeeper_losses = status.disasters or list(_find_emptied_zookeepers(cluster, facts))
+    check_errors = list(_select_check_errors(findings))
+    outdated_secrets = list(_find_outdated_secrets(cluster, facts))
     certificate_causes = list(_check_declared_certificates(cluster, now))
 
     # First come the causes that can make services fail.
     causes = [
-        *lost,
-        *checks,
-        *reverted,
+        *zookeeper_losses,
+        *check_errors,
+        *outdated_secrets,
         *_check_ensemble_members(cluster, facts),
-        *_select_host_problems(status, _collect_hosts([*lost, *reverted]), checks),
+        *_select_host_problems(status, _collect_hosts([*zookeeper_losses, *outdated_secrets]), check_errors),
         *certificate_causes,
         *_check_installed_certificates(certificates or {}, _collect_hosts(certificate_causes), now),
         *_check_zookeeper_paths(cluster, facts),
@@ -184,17 +182,23 @@ def _select_check_errors(findings: Iterable[Problem]) -> Iterator[Problem]:
     return (replace(error, title=title) for id, title in CHECKS.items() for error in errors if error.id == id)
 
 
-def _select_host_problems(status: ClusterStatus, explained: set[str], checks: Iterable[Problem]) -> Iterator[Problem]:
+def _select_host_problems(
+    status: ClusterStatus, explained: set[str], check_errors: Iterable[Problem]
+) -> Iterator[Problem]:
     """Yield the problems that `status` found on each host, such as services that keep exiting, but no symptoms.
 
     A host with a full or missing disk reports only that. Any other host in `explained` reports nothing. A problem is
     also omitted if it is a symptom of one of the `check_errors`, such as a port that is in use.
     """
-    failed = {(check.id, name) for check in checks for name in check.hosts}
+    failed = {(check.id, name) for check in check_errors for name in check.hosts}
     for host in status.hosts:
         disk_problems = [problem for problem in host.problems if problem.id in (NO_SPACE, NOT_MOUNTED)]
-        for problem in disk_problems or ([] if host.host in explained else host.problems):
-            # `work_causes` reports these at the end, because they explain nothing else on the host.
+        if not disk_problems and host.host in explained:
+            continue
+
+        for problem in disk_problems or host.problems:
+            # Failed ACME orders, stored items that a server has set aside as unusable, and a stopped Docker engine
+            # explain nothing else on the host. So `work_causes.py` reports them at the end.
             comes_last = problem.id in (acme.CAUSE, set_aside.CAUSE, DOCKER_STOPPED)
             if not comes_last and (problem.symptom_of, host.host) not in failed:
                 yield problem
@@ -287,12 +291,14 @@ def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
         return {name: program for name, program in programs.items() if program}
 
     title = "wrong path in ZooKeeper"
+    # `refusal` is the id of the safety check that `bootstrap` must be told to override.
     for role, key, declared, refusal in (
         (Role.MASTER, "mesos", cluster.mesos.zk_path, "mesos-registry"),
         (Role.MARATHON, "marathon", cluster.marathon.zk_path, "marathon-zk-path"),
     ):
         paths = {name: program.zk_path for name, program in list_programs(role).items() if program.zk_path}
-        most_agree = 2 * list(paths.values()).count(declared) > len(cluster.with_role(role))
+        host_count = len(cluster.with_role(role))
+        most_agree = list(paths.values()).count(declared) > host_count / 2
         for name, path in paths.items():
             if path != declared:
                 fix = f"`{BOOTSTRAP} --accept {refusal}` gives up what is stored at {path}"
@@ -345,7 +351,7 @@ def _check_services(status: ClusterStatus, explained: set[str]) -> Iterator[Prob
 
 def _check_component_health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
     """Yield a cause for each unhealthy component, unless one of its hosts or another component explains that."""
-    unasked = frozenset(host.host for host in status.hosts if host.failure)
+    unreachable = frozenset(host.host for host in status.hosts if host.failure)
     for component in COMPONENTS:
         health = status.healths.get(component.probe.summary_key)
         hosts = tuple(host.name for host in cluster.with_role(component.role))
@@ -354,7 +360,7 @@ def _check_component_health(cluster: Cluster, status: ClusterStatus, explained: 
         if component.probe.is_symptom(health, status.healths) or _only_misses_agents(cluster, health, explained):
             continue
 
-        description = health.describe(unasked)
+        description = health.describe(unreachable)
         healthy_hosts = _find_healthy_hosts(component, status)
         restart = f"mesosctl logs {component.service} shows why; mesosctl restart {component.service} restarts it"
         yield Problem(
@@ -395,7 +401,8 @@ def _find_disconnected_frameworks(status: ClusterStatus) -> Iterator[Problem]:
             continue
 
         ownerless = state.disconnected
-        if marathons and not marathons.healthy and "marathon" not in (state.subscribed or ()):
+        is_marathon_disconnected = marathons and not marathons.healthy and "marathon" not in (state.subscribed or ())
+        if is_marathon_disconnected:
             ownerless -= 1
 
         if ownerless > 0:
@@ -409,7 +416,7 @@ def _find_disconnected_frameworks(status: ClusterStatus) -> Iterator[Problem]:
 
 def _sort_hosts(cluster: Cluster, cause: Problem) -> Problem:
     """Return the cause with its hosts in the order of the inventory."""
-    order = {host.name: place for place, host in enumerate(cluster.hosts)}
+    order = {host.name: position for position, host in enumerate(cluster.hosts)}
     return replace(cause, hosts=tuple(sorted(cause.hosts, key=lambda name: order.get(name, -1))))
 
 

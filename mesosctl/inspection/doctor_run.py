@@ -91,7 +91,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # If the inventory does not describe these hosts, every other finding would be misleading.
     identity_refusals = identity.find_refusals(cluster, run.facts)
     if identity_refusals and control_machine.makes_status_misleading(identity_refusals[0]):
-        return Examination(ClusterStatus(hosts=()), tuple(map(_convert_refusal, identity_refusals)), ())
+        refusal_causes = tuple(map(_convert_refusal, identity_refusals))
+        return Examination(ClusterStatus(hosts=()), refusal_causes, probes=())
 
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
     causes = diagnose(
@@ -105,7 +106,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # Test the cluster from end to end.
     may_probe = probe and not identity_refusals and not status.disasters
     probes = _run_agent_probes(run, status, causes) if may_probe else []
-    ways = client_ways.run_probes(run, find_faulty_hosts(causes)) if may_probe else ClientWays()
+    client_results = client_ways.run_probes(run, find_faulty_hosts(causes)) if may_probe else ClientWays()
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
 
     # Add the remaining causes. `status.unlisted` has the registered agents that the inventory does not list. An agent
@@ -117,14 +118,14 @@ def examine(run: Run, *, probe: bool) -> Examination:
         *work_causes.find_expiring_ca(cluster, status),
         *causes,
     ]
-    agents = proxy_processes.gather(run, with_tasks=True)
-    causes += proxy_causes.find(run, agents)
+    agent_proxy_settings = proxy_processes.gather(run, with_tasks=True)
+    causes += proxy_causes.find(run, agent_proxy_settings)
     causes += [
         *work_causes.summarize_failed_probes(probes),
         *work_causes.find_awaited_agents(cluster, status),
         *work_causes.find_failed_acme_orders(status),
     ]
-    causes += ways.find_causes(troubled_apps={app.id for app in status.troubled})
+    causes += client_results.find_causes(troubled_apps={app.id for app in status.troubled})
     causes += work_causes.find_set_aside_items(status)
     causes += work_causes.find_stopped_docker_engines(cluster, run.facts, status)
     if not status.disasters:
@@ -149,13 +150,13 @@ def examine(run: Run, *, probe: bool) -> Examination:
         warnings += spread.find_warnings(cluster)
 
     return Examination(
-        status,
-        tuple(causes),
-        tuple(probes),
-        ways,
-        proxy_processes.find_tasks_with_old_proxy(cluster, agents),
-        [*warnings, *orphans.list_warnings()],
-        find_overloaded(run.facts),
+        status=status,
+        causes=tuple(causes),
+        probes=tuple(probes),
+        ways=client_results,
+        old_proxy_tasks=proxy_processes.find_tasks_with_old_proxy(cluster, agent_proxy_settings),
+        warnings=[*warnings, *orphans.list_warnings()],
+        overloaded=find_overloaded(run.facts),
     )
 
 
@@ -170,11 +171,11 @@ def _find_crowded_out_apps(cluster: Cluster, status: ClusterStatus) -> set[str]:
 
     try:
         with closing(ClusterApis(cluster, via_ssh=True)) as apis:
-            current, agents = workloads.read_states(apis.marathon), apis.master().agents()
+            app_states, agents = workloads.read_states(apis.marathon), apis.master().agents()
     except MesosctlError:
         # The apps are still reported as waiting, only without this detail.
         return set()
-    return {id for id in waiting & current.keys() if is_crowded_out(current[id], agents)}
+    return {id for id in waiting & app_states.keys() if is_crowded_out(app_states[id], agents)}
 
 
 def _list_affected_hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set[str]:
@@ -198,9 +199,9 @@ def _run_agent_probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]
     """
     faulty = find_faulty_hosts(causes)
     down = {host.host for host in status.hosts if host.failure}
-    standings = {host.host: host.standings.get(Role.MASTER) for host in status.hosts}
+    master_states = {host.host: host.standings.get(Role.MASTER) for host in status.hosts}
     # A master that does not lead, or may be frozen, is not asked.
-    non_leaders = {name for name, standing in standings.items() if standing and not standing.state.leads}
+    non_leaders = {name for name, master in master_states.items() if master and not master.state.leads}
     masters = [host for host in run.cluster.with_role(Role.MASTER) if host.name not in down | non_leaders]
     marathons = [host for host in run.cluster.with_role(Role.MARATHON) if host.name not in down]
 

@@ -33,14 +33,16 @@ def describe_troubled_disks(run: Run, hosts: Sequence[HostStatus]) -> VolumeLine
 
     Only the agents with such a disk are asked, because measuring a volume reads all of its directories.
     """
+    # The problem of each troubled disk, by host name and then by mount point.
     troubled = {status.host: disks for status in hosts if (disks := find_problems(run.cluster, status))}
-    volumes = _measure_volumes(run, [host for host in run.alive if host.name in troubled and host.has(Role.AGENT)])
+    troubled_agents = [host for host in run.alive if host.name in troubled and host.has(Role.AGENT)]
+    volumes = _measure_volumes(run, troubled_agents)
     if not volumes:
         return {}
 
     # Only the host knows the file system of a volume, because its path may lead through links and mounts.
-    holders = [run.cluster.host(name) for name in volumes]
-    answers = ask(run, "volumes", lambda host: _build_mount_point_query(volumes[host.name]), hosts=holders)
+    hosts_with_volumes = [run.cluster.host(name) for name in volumes]
+    answers = ask(run, "volumes", lambda host: _build_mount_point_query(volumes[host.name]), hosts=hosts_with_volumes)
 
     lines: dict[tuple[str, str], str] = {}
     for name, answer in answers.items():

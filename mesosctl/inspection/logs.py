@@ -57,8 +57,9 @@ def find_component(name: str) -> Component:
 
     Raises UsageError if there is none.
     """
+    spellings = (name, name.removesuffix("s"))
     for component in COMPONENTS:
-        if {name, name.removesuffix("s")} & {component.service, component.role}:
+        if component.service in spellings or component.role in spellings:
             return component
     known = ", ".join(component.service for component in COMPONENTS)
     raise UsageError(f"there is no service {name}", fix=f"known: {known}. For an app, run: mesosctl app logs {name}")
@@ -67,7 +68,8 @@ def find_component(name: str) -> Component:
 def parse_since(text: str) -> Since:
     """Parse an age such as `10m`, `2h` or `3d`, or a local date and time in ISO 8601. Raises UsageError."""
     if match := re.fullmatch(r"(\d+)([smhd])", text):
-        return timedelta(seconds=min(int(match[1]) * UNITS[match[2]], LONGEST_AGE))
+        number, unit = match.groups()
+        return timedelta(seconds=min(int(number) * UNITS[unit], LONGEST_AGE))
     try:
         return datetime.fromisoformat(text)
     except ValueError:
@@ -111,7 +113,8 @@ class LogReader(PrintedValues):
     def _parse_file_time(self, match: re.Match[str]) -> float:
         """Return a log file's timestamp as seconds since 1970, using the time zone that the host has reported."""
         zone = self.first("zone") or "+0000"
-        offset = timedelta(hours=int(zone[1:3]), minutes=int(zone[3:5])) * (-1 if zone[0] == "-" else 1)
+        sign, hours, minutes = zone[0], zone[1:3], zone[3:5]
+        offset = timedelta(hours=int(hours), minutes=int(minutes)) * (-1 if sign == "-" else 1)
         moment = datetime.fromisoformat(f"{match[1]}T{match[2]}.{match[3]}")
         return moment.replace(tzinfo=timezone(offset)).timestamp()
 
