@@ -2,7 +2,8 @@
 
 A definition must always include every volume that its instances have. So a change may add or enlarge a volume, but
 cannot drop it, shrink it or move it to another disk. For the same reason, a rollback keeps the volumes that have been
-added or enlarged since. An app or a pod with persistent volumes is called "resident".
+added or enlarged since the version to which it returns. A `RunSpec` is an app or a pod, and one with persistent volumes
+is called "resident".
 """
 
 from __future__ import annotations
@@ -19,7 +20,10 @@ from mesosctl.shared.marathon_model.pod import Pod, PodVolume
 from mesosctl.shared.marathon_model.volume_names import volume_paths
 
 VolumeSizes = Mapping[str, int]
-"""The volumes that instances really have, by name, each with its largest size among the instances in MB."""
+"""Sizes in MB, by the volume's name.
+
+The parameters named `existing` have the volumes that instances really have, each with its largest size among them.
+"""
 
 _COPY = "copy the data to a new app with `mesosctl volume export` and `mesosctl volume import`"
 
@@ -36,9 +40,7 @@ def defined_sizes(spec: RunSpec) -> VolumeSizes:
 
 
 def shown_names(spec: RunSpec) -> dict[str, str]:
-    """Return what messages call each volume, by the volume's name. For an app, that is the path at which it is
-    mounted.
-    """
+    """Return what messages call each volume, by the volume's name. For an app, that is the volume's mount path."""
     return volume_paths(spec) if isinstance(spec, App) else {name: name for name in defined_sizes(spec)}
 
 
@@ -81,10 +83,10 @@ def _find_forbidden_changes(old: RunSpec, new: RunSpec, existing: VolumeSizes) -
 
 
 def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes) -> RunSpec:
-    """Return the definition `earlier` for a rollback, with the volumes that have been enlarged or added since.
+    """Return the definition `earlier` for a rollback, with the volumes that `present` has enlarged or added.
 
     A label records their earlier sizes (see `kept_label`). An added volume is kept but not mounted, because its mount
-    may be what broke the release. A definition without any persistent volumes is returned unchanged.
+    may be what broke the present version. If `earlier` has no persistent volumes at all, it is returned unchanged.
     """
     earlier_sizes = defined_sizes(earlier)
     kept: dict[str, PersistentVolume] = {}

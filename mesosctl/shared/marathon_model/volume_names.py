@@ -1,9 +1,13 @@
 """Matches the persistent volumes of an app's new definition with the stored ones, so that an update keeps their data.
 
-A volume's name (the `containerPath` of its `persistent` entry) is part of its id, so the name must never change. But a
-user's file may declare the volume differently than before: as one entry or as two (the volume and its mount), or at
-another path. The app parser calls `with_volume_names_of`, which keeps such a volume under its old name and mounts it at
-the new path.
+In `container.volumes`, a persistent volume is an entry with `persistent`. Its `containerPath` is the volume's name, and
+a directory in the sandbox. A "mount" is a second entry, whose `hostPath` is that name and whose `containerPath` is
+where the program finds the data. A user may also write both as a single entry, and the name is then derived from its
+path.
+
+The name is part of the volume's id, so it must never change. But a user's file may declare the volume differently than
+before: as one entry instead of two, or at another path. The app parser calls `with_volume_names_of`, which keeps such a
+volume under its old name and mounts it at the new path.
 """
 
 from __future__ import annotations
@@ -28,6 +32,7 @@ def volume_paths(app: App) -> dict[str, str]:
     That is the path of the first mount of the whole volume. Without such a mount, it is the volume's name, which is a
     directory in the sandbox.
     """
+    # The list is reversed so that the first mount of a volume overwrites the later ones.
     mounts = {mount.hostPath: mount.containerPath.rstrip("/") for mount in reversed(app.volumes)}
     names = (volume.containerPath for volume in app.volumes if volume.persistent)
     return {name: mounts.get(name, name) for name in names}
@@ -71,6 +76,7 @@ def _match_by_name_or_path(old_paths: dict[str, str], new_paths: dict[str, str])
     Both arguments are results of `volume_paths`. Each stored volume is matched at most once.
     """
     stored_name_at = {path: name for name, path in old_paths.items()}
+    # Each list has candidate pairs of (new name, stored name).
     by_name = [(name, name) for name in new_paths if name in old_paths]
     by_chosen_name = [(name, name) for name, _ in by_name if name != volume_name_for(new_paths[name])]
     by_path = [(name, stored_name_at[path]) for name, path in new_paths.items() if path in stored_name_at]

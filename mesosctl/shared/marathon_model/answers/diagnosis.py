@@ -25,7 +25,10 @@ class AppStatus(StrEnum):
     WAITING = "waiting"
     UNHEALTHY = "unhealthy"
     UNSERVED = "unserved"
-    """The app runs, but the ingress does not serve a URL that its labels ask for, or nothing listens behind its VIP."""
+    """The app runs, but cannot be reached as it asks.
+
+    Either the ingress proxy does not serve a URL from its labels, or nothing listens behind one of its virtual IPs.
+    """
 
 
 TROUBLED = (AppStatus.FAILING, AppStatus.WAITING, AppStatus.UNHEALTHY, AppStatus.UNSERVED)
@@ -87,11 +90,14 @@ class FailingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"
     container: str | None = None
     out_of_memory: bool = False
     ending: str = ""
-    """How the task ended, as text for users: `exit status 1`, `out of memory (mem: 32)`, or else the agent's
-    message.
+    """How the task ended, as text for users.
+
+    Examples are `exit status 1` and `out of memory (mem: 32)`. For other causes, it is the agent's message.
     """
     in_a_row: int = 0
-    """The highest number of consecutive crashes of one instance. It is 0 from releases that did not count them."""
+    """The highest number of consecutive crashes of one instance. Older releases of Marathon do not count them, and give
+    0.
+    """
     current: bool = True
     """Whether the present configuration crashes, and not only an old one."""
     reason: str = ""
@@ -154,7 +160,7 @@ class DeploymentProgress(msgspec.Struct, frozen=True, kw_only=True, rename="came
     health_error: str = ""
     """The last error of the health check that the deployment waits for."""
     stuck: bool = False
-    """Whether `find_release_failure`, with its default patience, considers the deployment failed."""
+    """Whether the deployment counts as failed, by the default limits of `find_release_failure` in release.py."""
     reason: str = ""
     """`waits_for`, as text for users."""
     message: str = ""
@@ -174,7 +180,11 @@ class Symptom(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, ren
     seconds: float = 0.0
     """How long the symptom has lasted."""
     start_seconds: float = 0.0
-    """How long an instance may take to start: a check's delay, or its grace period unless that is the default."""
+    """How long an instance may take to start.
+
+    For a health check, that is at least its delay and its grace period. A grace period that is just the default does
+    not count.
+    """
     interval_seconds: float = 0.0
     """The time between two checks, which may pass after the start before a success is noticed."""
     crashes: int = 0
@@ -222,13 +232,16 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     unhealthy: UnhealthyInstances | None = None
     deploying: DeploymentProgress | None = None
     symptoms: tuple[Symptom, ...] | None = None
-    """None from releases before 0.4. With those, the client must detect the symptoms itself."""
+    """This is None if Marathon is older than 0.4. The client must then detect the symptoms itself."""
     urls: tuple[AppUrl, ...] = ()
-    """The app's URLs. If the cluster has no ingress, only those that labels ask for. Empty from releases before 0.4."""
+    """The app's URLs. If the cluster has no ingress proxy, it has only those that labels ask for.
+
+    It is empty if Marathon is older than 0.4.
+    """
     absent_hosts: tuple[str, ...] = msgspec.field(name="absentHosts", default=())
-    """Agents that have not come back since the masters' failover. The state of their tasks is only the last known."""
+    """Agents that have not reconnected since a new master was elected. The state of their tasks may be out of date."""
     replaced: tuple[ReplacedTask, ...] = ()
-    """Unreachable tasks that the app no longer counts. Empty from releases before 0.7."""
+    """Unreachable tasks that the app no longer counts. It is empty if Marathon is older than 0.7."""
 
     @property
     def hosts(self) -> tuple[str, ...]:

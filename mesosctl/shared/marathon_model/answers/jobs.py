@@ -91,14 +91,16 @@ class ScheduleStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 class JobStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="camel"):
-    """A job's definition, with its schedules and runs. A field is None if the request did not ask for it with
-    `embed`.
+    """A job's definition, with its schedules and runs.
+
+    A field is None if the request did not ask for it with `embed`.
     """
 
     id: str
     run: dict[str, Any]
-    """The `run` section of the definition. It stays raw JSON, so that a client preserves the fields of later
-    releases.
+    """The `run` section of the definition.
+
+    It stays raw JSON, so that a client preserves fields that later releases add.
     """
     description: str
     labels: dict[str, str]

@@ -13,7 +13,7 @@ from mesosctl.shared.marathon_model.answers.diagnosis import Symptom
 
 PATH = "/v2/overview/ports"
 PORT_CLOSED = "port-closed"
-"""The cause in a diagnosis with the status `unserved`, if nothing listens behind one of the app's VIPs."""
+"""The `cause` that an app's `Diagnosis` gives if nothing listens behind one of the app's virtual IPs (VIPs)."""
 
 
 class PortState(StrEnum):

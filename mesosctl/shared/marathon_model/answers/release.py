@@ -30,10 +30,11 @@ def find_release_failure(
 ) -> ReleaseFailure | None:
     """Return the first symptom that has lasted too long, as a failure, or None if it is still worth waiting.
 
-    `since` is the release's version, which is a timestamp. A crash loop counts only if its last crash is not older.
+    `since` is the release's version, which is a timestamp. A crash loop counts only if its last crash happened at or
+    after that time.
 
-    `grace` is the longest grace period of a health check in the app's file. The caller must pass it, because Marathon
-    cannot tell a file that asks for the default period from one that sets none.
+    `grace` is the longest grace period of a health check in the app's file. Marathon's symptoms ignore a grace period
+    that equals the default, because Marathon cannot tell whether the file has asked for it. So the caller must pass it.
     """
     for symptom in symptoms:
         if symptom.kind == SymptomKind.CRASHES:

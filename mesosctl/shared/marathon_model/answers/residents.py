@@ -59,7 +59,7 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     unreachable: bool = False
     """Whether the master has lost contact with its task. Releases before 0.7 do not report this."""
     suspended: bool = False
-    """Whether the instance was left out when its app was scaled down."""
+    """Whether the instance was stopped because its app was scaled down. It keeps its volumes."""
     ready: bool = False
     """Whether it runs, and passes its health checks if it has any."""
     has_health_checks: bool = False
@@ -71,7 +71,7 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     In that case it can still return to its old site, once it is stopped.
     """
     launch_error: str = ""
-    """Why the last attempt to start on that copy failed."""
+    """Why the last attempt to start on the copied data failed."""
     held_for: str = ""
     """The reason for the hold that keeps it stopped, or "" if there is no hold."""
     resizing: bool = False
@@ -84,7 +84,7 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     keeps_hostname: bool = False
     """Whether its tasks have the same host name on every agent."""
     hostname: str = ""
-    """The host name that its tasks keep. It is "" before the first launch, and from releases before 0.6."""
+    """The host name that its tasks keep. It is "" before the first launch, and if Marathon is older than 0.6."""
 
 
 class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
@@ -94,7 +94,9 @@ class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
     adds_on_host: bool = False
     """Whether this Marathon lets a client choose the agent for a new instance. Releases before 0.6 do not."""
     starts_over: bool = False
-    """Whether this Marathon supports the step `start-over`. Releases before 0.7 do not."""
+    """Whether this Marathon has the route `start-over`, which gives an instance new volumes. Releases before 0.7 do
+    not.
+    """
 
 
 class LostVolume(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):

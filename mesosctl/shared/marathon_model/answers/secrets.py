@@ -32,11 +32,14 @@ class SecretStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     up_to_date: tuple[str, ...] = ()
     """The apps and pods that run, and whose tasks all have the current value."""
     previous: PreviousValue | None = None
-    """None for a secret's first value, and from releases before 0.4."""
+    """None if the secret still has its first value, or if Marathon is older than 0.4."""
     rolled_back: bool = False
     """Whether the secret was rolled back to an earlier value, and has not been set since."""
     jobs: dict[str, str] = {}
-    """Maps each entry of `used_by` that is a job to the id of that job. `used_by` lists jobs as paths."""
+    """Maps each entry of `used_by` that is a job to the id of that job.
+
+    `used_by` lists a job by its path, such as `/shop/dump` for the job `shop.dump`.
+    """
 
     def describe_user(self, id: str) -> str:
         """Return an entry of `used_by` as it is shown to users: `job ID` for a job, and otherwise unchanged."""

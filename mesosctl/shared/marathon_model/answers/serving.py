@@ -49,7 +49,7 @@ class UrlReason(StrEnum):
     # unknown
     NO_INGRESS = "no-ingress"
     NO_REPORT = "no-report"
-    """The ingress is older than 0.4, or has not reached this leader yet."""
+    """The ingress is older than 0.4, or has not yet reported to the current leader of Marathon."""
     STALE_REPORT = "stale-report"
     # pending
     CATCHING_UP = "catching-up"
@@ -82,7 +82,7 @@ class AppUrl(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     required: bool = True
     """Whether the app's labels ask for this URL, and the app is meant to run.
 
-    Not every URL is required, because each port gets a service port without asking for it.
+    Not every URL is required: each port of an app gets a service port, and so a URL, even if no label asks for it.
     """
     seconds: float = 0.0
     """How long it has not been served, as far as that is known."""
@@ -99,11 +99,12 @@ class RouteRevision(msgspec.Struct, frozen=True, array_like=True):
     tasks: str
     """A digest of the route's tasks.
 
-    A host reports it as empty until it has tried to connect to each task, and has tried each host name.
+    A host reports it as empty until it has made a test connection to each task and a test request for each host name.
     """
     probed: bool = False
-    """Whether the hosts make those test connections. They skip a port without a label, a health check or a
-    `containerPort`.
+    """Whether the hosts make those tests.
+
+    They skip a port that has neither a label, nor a health check, nor a `containerPort`.
     """
 
 
@@ -137,6 +138,7 @@ class RouteFault(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
             return False
         if self.host_name:
             return self.host_name == host_name
+        # What is left is a fault of the whole route, or one of only the service port.
         return self.port is None or host_name is None
 
 
@@ -166,9 +168,9 @@ class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     uncertified: frozenset[_Text] = frozenset()
     """The host names for which the host has no certificate, and will not order one."""
     certified: tuple[_Text, ...] | None = None
-    """The names that its certificates cover, including wildcards. A dry run checks new host names against them.
+    """The names that the host's certificates cover, including wildcards. A dry run checks new host names against them.
 
-    It is None without HTTPS, from releases before 0.5, and if the host orders certificates as it needs them.
+    It is None if the host has no HTTPS, is older than 0.5, or orders certificates as it needs them.
     """
     failed_orders: dict[_Text, _Text] = {}
     """Why the last order from the ACME server has failed, by host name."""

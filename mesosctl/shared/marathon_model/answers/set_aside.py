@@ -9,7 +9,7 @@ from __future__ import annotations
 import msgspec
 
 RESOURCE = "resource"
-"""The `kind` of an item that reports a resource of which an agent has less than is in use or reserved."""
+"""The `kind` of an item that reports a shortage: an agent has less of a resource than is in use or reserved."""
 
 
 class SetAside(msgspec.Struct, frozen=True):

@@ -1,7 +1,8 @@
 """The structs in which Marathon reports the runtime state of apps and pods: their tasks, checks and warnings.
 
 The `mesosctl` commands decode Marathon's responses into them. Apache's Marathon sends the same fields, except for
-diagnoses and `AppOverview`, which only the bundled Marathon has.
+diagnoses and `AppOverview`, which only mesosctl's own Marathon has. The "ingress" is the cluster's HAProxy load
+balancer.
 """
 
 from __future__ import annotations
@@ -182,12 +183,10 @@ class InstanceUse(_Answer, frozen=True, kw_only=True):
 
 
 class AppOverview(_Answer, frozen=True, kw_only=True):
-    """The response of `/v2/overview?id=`: how to reach an app or a pod, which volumes it has, and what is wrong with
-    it.
-    """
+    """The response of `/v2/overview?id=`: how to reach an app or a pod, which volumes it has, and what is wrong."""
 
     diagnosis: Diagnosis
-    """It includes the URLs. A URL that is not served is reported only here, and not again in `warnings`."""
+    """The app's status and its URLs. A URL that is not served is reported only here, and not again in `warnings`."""
     names: tuple[str, ...] = ()
     """The app's full DNS names. It is empty unless the cluster has service discovery."""
     vips: tuple[str, ...] = ()

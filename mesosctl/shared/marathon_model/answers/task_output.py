@@ -1,7 +1,7 @@
 """Separates a task's own output from the lines that its executor writes to the same files.
 
-Marathon and the commands that show logs use it. It knows the lines of both the bundled executor and Apache's executors.
-"Chatter" means the routine lines that Apache's executors log at every start and end of a task.
+Marathon and the commands that show logs use it. It knows the lines of both mesosctl's own ("bundled") executor and
+Apache's executors. "Chatter" means the routine lines that Apache's executors log at every start and end of a task.
 """
 
 from __future__ import annotations
@@ -12,8 +12,9 @@ from collections.abc import Iterable
 EXECUTOR_TAG = "mesos-executor: "
 """The prefix of every line that the bundled executor writes."""
 SEARCHED_LINES = 1000
-"""How far back to search for a task's last lines. It is large because each failed health check adds an executor's
-line.
+"""How many lines back to search for a task's own last lines.
+
+The number is large because the executor adds a line for each failed health check.
 """
 _APACHE_CHATTER = (
     r"I\d{4} [\d:.]{15} +\d+ (?:exec|executor|default_executor|openssl|process)\.cpp:\d+\] |^NOTE: Set LIBPROCESS_SSL_"

@@ -12,9 +12,10 @@ from mesosctl.shared.marathon_model.answers.diagnosis import DiagnosesAnswer
 
 
 class HeldApp(msgspec.Struct, frozen=True):
-    """An app or a pod that a restore of its data keeps stopped.
+    """An app or a pod that is kept stopped ("held") because its data is being restored.
 
-    A backup also keeps apps stopped, but only as long as its command lives. The hold of a restore outlasts the command.
+    A backup holds apps too, but only while its command runs. The hold of a restore remains if the command exits, and so
+    needs an operator's attention.
     """
 
     id: str

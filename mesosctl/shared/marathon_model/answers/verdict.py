@@ -48,14 +48,18 @@ class Change(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fie
 
 
 class Code(StrEnum):
-    """The kinds of findings. A user accepts a probable mistake by giving its code."""
+    """The kinds of `Finding`: refusals, probable mistakes and warnings.
+
+    A user accepts a probable mistake by giving its code. Below, a VIP is an app's virtual IP, and the ingress is the
+    cluster's HAProxy load balancer.
+    """
 
     # Refusals.
     UNREADABLE = "unreadable"
     """A wrong type, or a missing field."""
     INVALID = "invalid"
     FORBIDDEN = "forbidden"
-    """The caller's login may not do this."""
+    """The caller's account may not do this."""
     NOT_FOUND = "not-found"
     ID_TAKEN = "id-taken"
     NAME_TAKEN = "name-taken"
@@ -95,6 +99,7 @@ class Code(StrEnum):
     This is known only while the app runs that image.
     """
     AMBIGUOUS_SCHEDULE = "ambiguous-schedule"
+    """A job's cron expression or time zone that is valid, but may not mean what its author thinks."""
     EXPOSED_SECRET = "exposed-secret"
     """A secret that other accounts of the agent's host can read."""
     ABRUPT_STOP = "abrupt-stop"
@@ -118,9 +123,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     id: str
     """The app, pod, group or job; empty if the finding is about the whole change."""
     field: str
-    """The field's path within that definition, such as `/container/volumes(1)/hostPath`, or `/` for the whole
-    definition.
-    """
+    """The field's path within that definition, such as `/container/volumes(1)/hostPath`. `/` is the whole of it."""
     message: str
     """What is wrong, worded so that it can be printed after the field's path: "must be a number"."""
     fix: str = ""
@@ -134,7 +137,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
 
 
 class GainedAndLost(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The items of one kind, such as URLs, that a change adds and removes. It is false if there are none."""
+    """The items of one kind, such as URLs, that a change adds and removes. An instance without items is falsy."""
 
     gained: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
@@ -193,14 +196,13 @@ class Verdict(msgspec.Struct, frozen=True, rename="camel"):
     warnings: tuple[Finding, ...] = ()
     """These include the probable mistakes that the stored definition already has."""
     consequences: tuple[Consequences, ...] = ()
-    """One entry for each app, pod and job that the change lists or removes, sorted by id. Empty if there are
-    refusals.
+    """One entry for each app, pod and job that the change lists or removes, sorted by id.
+
+    It is empty if there are refusals.
     """
     overridden: tuple[str, ...] = ()
     """With `force`: the ids of the running deployments that the change would replace."""
 
     def list_unaccepted_mistakes(self, accepted: frozenset[str] | tuple[str, ...] = ()) -> tuple[Finding, ...]:
-        """Return the mistakes that stop a command, because their codes are not among those that the user has
-        accepted.
-        """
+        """Return the mistakes that stop a command, because the user has not accepted their codes."""
         return tuple(mistake for mistake in self.mistakes if mistake.code not in accepted)
