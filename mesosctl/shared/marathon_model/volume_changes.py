@@ -60,7 +60,10 @@ def volume_violations(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iter
 
 def _find_forbidden_changes(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[tuple[str, str]]:
     """Yield (message, fix) for volumes that would be dropped, moved to another disk or shrunk, or that cannot grow."""
-    before, after, shown = dict(persistent_volumes(old)), dict(persistent_volumes(new)), shown_names(old)
+    before = dict(persistent_volumes(old))
+    after = dict(persistent_volumes(new))
+    shown = shown_names(old)
+
     dropped = ", ".join(shown[name] for name in before if name in existing and name not in after)
     added = ", ".join(path for name, path in shown_names(new).items() if name not in before)
     if dropped and added:
@@ -72,12 +75,17 @@ def _find_forbidden_changes(old: RunSpec, new: RunSpec, existing: VolumeSizes) -
         yield f"{new.id} cannot drop a volume: {dropped}", f"keep it in the definition, or {_COPY}"
 
     for name in sorted(before.keys() & after.keys() & existing.keys()):
-        old_volume, new_volume, subject = before[name], after[name], f"the volume {shown[name]} of {new.id}"
-        size = min(old_volume.size, existing[name])
-        if replace(new_volume, size=old_volume.size) != old_volume:
+        old_volume, new_volume = before[name], after[name]
+        subject = f"the volume {shown[name]} of {new.id}"
+        protected_size = min(old_volume.size, existing[name])
+        differs_beyond_size = replace(new_volume, size=old_volume.size) != old_volume
+        if differs_beyond_size:
             yield f"{subject} cannot move to another disk", f"keep its type, maxSize and constraints, or {_COPY}"
-        elif new_volume.size < size:
-            yield f"{subject} cannot shrink from {size} to {new_volume.size} MB", f"set its size to {size}, or {_COPY}"
+        elif new_volume.size < protected_size:
+            yield (
+                f"{subject} cannot shrink from {protected_size} to {new_volume.size} MB",
+                f"set its size to {protected_size}, or {_COPY}",
+            )
         elif new_volume.size > old_volume.size and new_volume.type == "mount":
             yield f"{subject} is a whole mount disk, and cannot grow", f"keep its size at {old_volume.size}, or {_COPY}"
 
@@ -97,9 +105,9 @@ def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes)
     if not kept or not earlier_sizes:
         return earlier
 
-    earlier = replace(
-        earlier, labels=with_sizes_before(earlier.labels, {name: earlier_sizes.get(name, 0) for name in kept})
-    )
+    sizes_before = {name: earlier_sizes.get(name, 0) for name in kept}
+    earlier = replace(earlier, labels=with_sizes_before(earlier.labels, sizes_before))
+
     added = [name for name in kept if name not in earlier_sizes]
     if isinstance(earlier, Pod):
         pod_volumes = [

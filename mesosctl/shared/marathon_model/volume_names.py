@@ -54,9 +54,10 @@ def with_volume_names_of(old: App, new: App) -> App:
     stored_names |= _match_moved_volume(old, new, stored_names)
     # An added volume must not take the name, and with it the data, of a stored one.
     for added in sorted(new_paths.keys() - stored_names.keys()):
-        stored_names[added] = (
-            _find_unused_name(added, {*old_paths, *new_paths, *stored_names.values()}) if added in old_paths else added
-        )
+        if added in old_paths:
+            stored_names[added] = _find_unused_name(added, {*old_paths, *new_paths, *stored_names.values()})
+        else:
+            stored_names[added] = added
 
     # A renamed volume that was only a directory in the sandbox needs a mount to stay at its path.
     mounts: list[AppVolume] = []
@@ -102,11 +103,14 @@ def _match_moved_volume(old: App, new: App, stored_names: dict[str, str]) -> dic
     matched = set(stored_names.values())
     unmatched_old = [volume for volume in old.volumes if volume.persistent and volume.containerPath not in matched]
     unmatched_new = [volume for volume in new.volumes if volume.persistent and volume.containerPath not in stored_names]
-    if len(unmatched_old) == len(unmatched_new) == 1 and (
-        not stored_names or unmatched_old[0].persistent == unmatched_new[0].persistent
-    ):
-        return {unmatched_new[0].containerPath: unmatched_old[0].containerPath}
-    return {}
+    if len(unmatched_old) != 1 or len(unmatched_new) != 1:
+        return {}
+
+    old_volume, new_volume = unmatched_old[0], unmatched_new[0]
+    has_other_volumes = bool(stored_names)
+    if has_other_volumes and old_volume.persistent != new_volume.persistent:
+        return {}
+    return {new_volume.containerPath: old_volume.containerPath}
 
 
 def _find_unused_name(name: str, taken: Collection[str]) -> str:
@@ -117,5 +121,9 @@ def _apply_stored_name(volume: AppVolume, stored_names: dict[str, str]) -> AppVo
     """Return a persistent volume under its stored name, or a mount whose `hostPath` begins with that name."""
     if volume.persistent:
         return replace(volume, containerPath=stored_names[volume.containerPath])
-    top, slash, rest = (volume.hostPath or "").partition("/")
-    return replace(volume, hostPath=f"{stored_names[top]}{slash}{rest}") if top in stored_names else volume
+    volume_name, slash, subpath = (volume.hostPath or "").partition("/")
+    return (
+        replace(volume, hostPath=f"{stored_names[volume_name]}{slash}{subpath}")
+        if volume_name in stored_names
+        else volume
+    )

@@ -48,7 +48,9 @@ def strip_executor_lines(lines: Iterable[str]) -> list[str]:
     """
     task_lines = []
     for line in lines:
-        task_text = _APACHE_ROUTINE.split(line.partition(EXECUTOR_TAG)[0], maxsplit=1)[0]
+        before_our_executor = line.partition(EXECUTOR_TAG)[0]
+        task_text = _APACHE_ROUTINE.split(before_our_executor, maxsplit=1)[0]
+        # Drop a line that was only the executor's, but keep one that was empty to begin with.
         if task_text or not line:
             task_lines.append(task_text)
     return task_lines
