@@ -1,8 +1,9 @@
 """Safety checks, which refuse a run that would lose data or cannot work, before any host is changed.
 
-A run applies *stages*, such as `packages` or `agents`. The table `CHECKS` says which stages each check protects. Every
-operation that applies a stage has to pass the checks of that stage, so no operation chooses its own. A check looks at a
-`SurveyedRun` (the inventory and what the hosts have reported) and yields a *refusal*, a `Problem`, for each objection.
+A run applies *stages*, such as `packages` or `agents`, and each stage sets up some *components*, such as Docker or the
+proxy. The table `CHECKS` says which components each check protects. Every command that applies one of them has to pass
+those checks, so no command chooses its own. A check looks at a `SurveyedRun`, or *survey*: the inventory, and the
+*facts* that the hosts have reported. It yields a *refusal*, a `Problem`, for each objection.
 
 The check in `identity` is not in the table, because it runs before everything else: nothing is even planned for hosts
 that belong to another cluster.
@@ -55,8 +56,10 @@ def _check_zookeeper_members(survey: SurveyedRun) -> Iterable[Problem]:
     """Return the refusals about which servers form the ZooKeeper ensemble. The first rule that objects decides."""
     cluster, facts = survey.cluster, survey.ensembles
     if split := list(zookeeper_split.find_refusals(cluster, facts)):
-        # The rules below would take the stray server for the ensemble, and advise joining it.
+        # A server has split off from the ensemble. The rules below would mistake it for the ensemble, and advise the
+        # operator to join it.
         return split
+    # New, empty servers could outvote those that still have data from before a reset.
     if outvoted := list(zookeeper_members.check_data_kept_by_reset(cluster, facts, survey.facts)):
         return outvoted
 
@@ -66,7 +69,10 @@ def _check_zookeeper_members(survey: SurveyedRun) -> Iterable[Problem]:
 
 
 def _check_ownership(survey: SurveyedRun) -> Iterable[Problem]:
-    """Return the refusals about files, directories and ports that belong to other programs."""
+    """Return the refusals about files, directories and ports that belong to other programs.
+
+    ZooKeeper's own refusals are passed in, so that no `--accept` is suggested for a conflict that they refuse outright.
+    """
     return ownership.find_refusals(survey.facts, zookeeper.find_refusals(survey.cluster, survey.facts))
 
 
@@ -88,6 +94,7 @@ def _check_certificates(survey: SurveyedRun) -> Iterable[Problem]:
 
 
 def _check_remaining_quorum(survey: SurveyedRun) -> Iterable[Problem]:
+    """Refuse a reset that would leave some ZooKeeper servers running, but not a majority."""
     return reset.find_refusals(survey.cluster, survey.hosts, survey.facts)
 
 
@@ -147,6 +154,13 @@ CHECKS = (
     ),
     SafetyCheck("remaining quorum", _check_remaining_quorum, components_of_stages("zookeeper"), Effect.REMOVE),
 )
+"""Each check has a name, a function that finds the refusals, and the components that it protects.
+
+`apply_to_hosts` gives a function the facts of the hosts that the run writes to. `apply_to_ensembles` adds those of the
+other ZooKeeper servers or masters. `needs` lists optional facts: what installing the packages would change
+(`PACKAGES`), and other programs' files and ports that are in the way (`OCCUPANTS`). A check applies to runs that
+install a component, unless it has the effect `START` or `REMOVE`.
+"""
 
 
 def select_checks(touched: Collection[tuple[str, Effect]]) -> list[SafetyCheck]:
@@ -168,8 +182,9 @@ def find_refusals(
 ) -> list[Problem]:
     """Return the refusals that `bootstrap` would meet, for commands that only report them.
 
-    The arguments become the fields of a `SurveyedRun`, with `in_steps` as `changes_members`. A check is skipped if the
-    extra facts that it needs were not gathered. For example, `doctor` does not simulate the installation of packages.
+    `servers` has the facts of servers that are not in `facts`. `in_steps` means that ZooKeeper's members would be
+    changed one at a time. A check is skipped if the optional facts that it needs were not gathered. For example,
+    `doctor` does not simulate the installation of packages.
     """
     gathered = {extra for extra in Extra if all(map(extra.is_in, facts.values()))}
     hosts = [host for host in cluster.hosts if host.name in facts]

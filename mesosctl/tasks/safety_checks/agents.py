@@ -77,8 +77,14 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 def _check_identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Yield a refusal if an agent could not keep its id, its persistent volumes or its running tasks.
 
-    `agent_identity` decides the agent's `Fate` under its new flags. An agent that has neither tasks nor volumes may
-    become a new agent, unless its host is a copy of another host (`SEPARATED`).
+    `agent_identity` decides the agent's `Fate` under its new flags:
+
+        STAYS      it keeps its id and its tasks
+        DRAINED    it keeps its id and its volumes, but its tasks would not survive
+        RENEWED    it becomes a new agent, which is allowed if it has neither tasks nor volumes
+        SEPARATED  its host is a copy of another host, so it becomes a new agent; this is always refused
+
+    `change.former_name` is set if the agent is renewed because both its name and its address have changed.
     """
     if facts.mesos.agent is None:
         return
@@ -259,7 +265,8 @@ def _find_container_changes(host: Host, facts: Facts, now: Mapping[str, str]) ->
     assert facts.mesos.agent is not None
     runtime, before = facts.mesos.agent.runtime, facts.mesos.agent.flags
     # If the host no longer has the agent's old address, the executors have already lost the agent. The new address is
-    # then allowed, because the agent cannot even be drained until it uses that.
+    # then allowed, because the agent cannot even be drained until it uses that address. `host.place` is None if the
+    # inventory lists the host directly by its address.
     has_moved = host.place is not None and before.get("ip") not in facts.network.addresses
 
     changed = []

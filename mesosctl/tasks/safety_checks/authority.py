@@ -1,11 +1,13 @@
 """Safety checks that compare the certificate authority (CA) that the hosts trust with the one on this machine.
 
 Several machines may manage a secured cluster. Each has a *vault* with the CA and the cluster's passwords, which may be
-out of date or lack the CA's private key. These checks keep such a machine from installing the wrong secrets. They yield
-`Problem`s, which stop the run unless they are warnings.
+out of date or lack the CA's private key (`vault.signer` is then None). These checks keep such a machine from installing
+the wrong secrets. They yield `Problem`s, which stop the run unless they are warnings. `OBTAIN` and `OBTAIN_KEY` are
+advice on how to get the secrets or the key from another machine.
 
 A *rotation* replaces the CA and the passwords in steps. Meanwhile the vault has two *generations* of them, and the
-hosts trust both CAs. The first CA in a host's or a vault's list is the one in use.
+hosts trust both CAs. The first CA in a host's or a vault's list is the one in use. `vault.retired` has the fingerprints
+of the CAs that rotations have replaced.
 """
 
 from __future__ import annotations
@@ -70,9 +72,7 @@ def find_hosts_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str
 
 
 def check_machine_is_current(cluster: Cluster, trusted: Trusted) -> Problem | None:
-    """Return a refusal if this machine's inventory or secrets do not match the CAs that the hosts trust, or else
-    None.
-    """
+    """Return a refusal if this machine's inventory or secrets do not match the CAs that the hosts trust, or None."""
     own_cas = set(parse_authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
     secured = {name: host_cas for name, host_cas in trusted.items() if host_cas}
     if not secured:
@@ -106,11 +106,13 @@ def _check_vault_is_current(
     """Return a refusal if this machine's vault is missing, outdated or another cluster's, or else None.
 
     The servers decide which CA is the cluster's. Other hosts decide only if no server trusts any CA. The vault is
-    current if the deciding hosts trust one of its CAs, and no host that does so is ahead of it in a rotation.
+    current under two conditions: a deciding host trusts one of the vault's CAs, and no host that trusts one of them is
+    further along in a rotation than the vault.
     """
     server_cas = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
     deciding = server_cas or list(trusted.values())
     is_known = any(own_cas.intersection(host_cas) for host_cas in deciding)
+    # The lists of CAs of all hosts that share a CA with this machine.
     related = [host_cas for host_cas in trusted.values() if own_cas.intersection(host_cas)]
 
     if any(_is_current(vault, host_cas) for host_cas in deciding):
@@ -141,8 +143,9 @@ def _check_vault_is_current(
 
 
 def check_secrets_may_be_generated(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:
-    """Refuse to generate secrets if this machine has none and has reached no server, since the cluster may have
-    some.
+    """Refuse to generate secrets if this machine has none and has reached no server.
+
+    The cluster may already have secrets, which only a server could tell.
     """
     servers = [host.name for host in identity.servers(cluster)]
     would_generate_secrets = cluster.vault and servers and not has_secrets(cluster)
@@ -183,6 +186,7 @@ def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], margin: ti
     if not vault or vault.signer:
         return ()
 
+    # Each need is one certificate that a host should have. `is_installed` excludes those that never go onto the host.
     needs = (need for need in list_needed_certificates(cluster, cluster.settings(Ingress).domains) if need.is_installed)
     unmet = (need.host.name for need in needs if not need.is_met_by(vault.hosts.get(need.holder), until))
     return tuple(name for name in dict.fromkeys(unmet) if name in hosts)
@@ -200,15 +204,17 @@ def check_rotation_can_continue(cluster: Cluster) -> Iterator[Problem]:
 
 
 def has_secrets(cluster: Cluster) -> bool:
-    """Return whether this machine has stored secrets. If not, `cluster.vault` was generated on reading the
-    inventory.
+    """Return whether this machine has stored secrets.
+
+    If it has none, `cluster.vault` was only just generated, when the inventory was read.
     """
     return ClusterState(cluster.state_dir).secrets.exists()
 
 
 def _is_current(vault: Vault, trusted: Sequence[Authority]) -> bool:
-    """Return whether a host that trusts these CAs is at the vault's step of a rotation, or at one that it can
-    continue.
+    """Return whether the vault is current for a host that trusts these CAs.
+
+    That is so if both are at the same step of a rotation, or if the host is just one step behind.
     """
     ours, theirs = set(vault.authorities), set(trusted)
     if vault.authorities[0] not in theirs:

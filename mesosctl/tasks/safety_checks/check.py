@@ -1,7 +1,8 @@
 """The types with which safety checks are declared. The table of all checks is in this package's `__init__.py`.
 
 A safety check examines a planned run before any host is changed, and yields a `Problem` for each reason to refuse it.
-`SurveyedRun` is its input. *Facts* are what a host has reported about itself over SSH.
+Its input is a `SurveyedRun`, or *survey*. *Facts* are what a host has reported about itself over SSH. A run applies
+*stages*, such as `packages`, and each stage sets up some *components*, such as Docker.
 """
 
 from __future__ import annotations
@@ -29,9 +30,7 @@ class SurveyedRun:
     servers: Mapping[str, Facts] | None = None
     """The facts of the servers (ZooKeeper, masters, Marathon) that are not in `hosts`. None if they were not asked."""
     changes_members: bool = False
-    """Whether the run changes ZooKeeper's members one at a time. The checks then judge only the first of these
-    changes.
-    """
+    """Whether the run changes ZooKeeper's members one at a time. If so, the checks judge only the first change."""
 
     @property
     def all_facts(self) -> Mapping[str, Facts]:
@@ -39,9 +38,9 @@ class SurveyedRun:
 
     @property
     def ensembles(self) -> Mapping[str, Facts]:
-        """The facts of `hosts`, and of the other ZooKeeper servers or masters if `hosts` includes any.
+        """The facts of `hosts`, and of the rest of each ensemble (ZooKeeper or the masters) that one of them is in.
 
-        Those other servers matter because the hosts may take over their data.
+        The rest of the ensemble matters, because a server among `hosts` may take over its data.
         """
         roles = {role for role in (Role.ZOOKEEPER, Role.MASTER) if any(host.has(role) for host in self.hosts)}
         others = {name: facts for name, facts in (self.servers or {}).items() if self.cluster.host(name).roles & roles}

@@ -37,9 +37,9 @@ class Claims:
     units: Mapping[str, str]
     """The path of each service's unit or init script."""
     files: tuple[File, ...]
-    """The unit and configuration files. The `notify` of each is reduced to mesosctl's own services."""
+    """The unit and configuration files. Each file's `notify` (the services it restarts) has only mesosctl's own."""
     directories: tuple[Directory, ...]
-    """One directory for each path. If several services write there, it has the `entries` of all of them."""
+    """One directory for each path. If several services write there, it has the name patterns (`entries`) of all."""
     ports: tuple[Port, ...]
 
 

@@ -38,6 +38,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
                 "mesos.agent.containerizers",
             )
 
+        # The host may already have Docker's repository in an apt source of its own. `component` is the channel there.
         sources = docker_repository.find_existing_sources(cluster, host_facts)
         if source == "docker" and sources and cluster.docker.channel not in {item.component for item in sources}:
             yield Problem(

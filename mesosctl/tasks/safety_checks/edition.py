@@ -45,6 +45,8 @@ def check_before_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[P
 def _refuse_older_edition(cluster: Cluster, recorded: int) -> Problem:
     """Return the refusal for an inventory whose edition is older than the cluster's, `recorded`."""
     has_edition = f"the cluster has edition {recorded} of the defaults"
+    # Such an inventory takes the edition from the cluster. It ends up with an older one only if this mesosctl is too
+    # old.
     if cluster.origins.omits_edition:
         return Problem("edition-older", (), f"{has_edition}, which this mesosctl does not know", "use a later mesosctl")
 

@@ -1,14 +1,17 @@
 """The safety check that all hosts of an inventory belong to the cluster that it describes.
 
 It runs before anything is planned, and returns *refusals*: problems that stop the command. It also refuses a control
-machine (where mesosctl runs) whose secrets are out of date or belong to another cluster. A *server* is a host that runs
-ZooKeeper, a master or Marathon.
+machine (where mesosctl runs) whose secrets are out of date or belong to another cluster. A *server* is here a host that
+runs ZooKeeper or a master.
 
 A cluster is identified by the id in its *record*, which its servers store, and not by its name. Hosts that an earlier
 release set up have no id. But every host is configured with the addresses of its ZooKeeper servers and masters, so
 hosts that share such a server are taken to be one cluster. That also works in the middle of a change, because servers
 are changed one at a time. A host that is configured with no server is either new, or is left to the checks for software
 that others installed.
+
+In the *facts* that a host reports, `record.copy` is a server's copy of the cluster's record. `identity.record` is a
+smaller file that every host has, with the cluster's name, id and servers, and the host's own addresses.
 """
 
 from __future__ import annotations
@@ -50,7 +53,7 @@ def find_refusals(
     Later checks are not reported, because their advice about the name or the secrets would be wrong for a host of
     another cluster. Refusals that the operator has `accepted` do not count. `facts` has the hosts that were reached.
 
-    `may_shrink` is for a run that applies the inventory. Such an inventory may have been reduced to a single server.
+    `may_shrink` allows an inventory that has been reduced to a single server. It is for runs that apply the inventory.
     """
     facts = {host.name: facts[host.name] for host in cluster.hosts if host.name in facts}
     names = _map_addresses_to_names(cluster, facts)
@@ -91,8 +94,8 @@ def _map_addresses_to_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dic
 def _list_configured_servers(facts: Facts) -> set[str]:
     """Return the addresses of the servers that a host works with.
 
-    They come from its copy of the record and from its services' configuration, because an earlier release changes the
-    configuration without updating the record.
+    They come from the host's identity file and from its services' configuration, because an earlier release of mesosctl
+    changes the configuration without updating that file.
     """
     mesos, record = facts.mesos, facts.identity.record
     addresses = set(record.servers if record else ())
@@ -136,7 +139,10 @@ def _find_foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Ma
 
 
 def _list_unrelated_addresses(cluster: Cluster) -> set[str]:
-    """Return the addresses that hosts may share without being one cluster: lost hosts, and servers set by flags."""
+    """Return the addresses that hosts may share without being one cluster.
+
+    These are the inventory's `lost_hosts`, and external servers that it sets with the flags `master` or `zk`.
+    """
     addresses = set(cluster.lost_hosts)
     for flags in (cluster.mesos.master.flags, cluster.mesos.agent.flags, cluster.marathon.flags):
         addresses.update(parse_server_addresses(flags.get("master", "")), parse_server_addresses(flags.get("zk", "")))
@@ -216,6 +222,7 @@ def _check_swapped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     That happens if forwarded ports, SSH aliases or DNS records are swapped.
     """
     record = cluster.record or next(iter(recall.list_server_records(cluster, facts)), None)
+    # A member's entry is the address or name by which the inventory lists it.
     entries = {member.name: member.address for member in record.members} if record else {}
     names = {entry: name for name, entry in entries.items()}
 

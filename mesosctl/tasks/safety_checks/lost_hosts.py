@@ -1,9 +1,10 @@
 """The safety check that an outdated inventory does not unblock a lost host.
 
-The cluster blocks the addresses in the inventory's `lost_hosts`. Deleting an address there is the documented way to
-lift its block, so that alone is allowed. The run is refused only if the inventory also reverts a change of the
-cluster's members, as an old checkout does. Usually it then still lists the lost host. It does not matter from which
-control machine that change was made.
+A *lost host* was replaced while it was down. The other hosts block its address, which the inventory lists in
+`lost_hosts`, so that it cannot rejoin. Deleting an address there is the documented way to lift its block, so that alone
+is allowed. The run is refused only if the inventory also reverts a change of the cluster's members, as an old checkout
+does. Such a checkout usually still lists the lost host. It does not matter on which machine the reverted change was
+made.
 """
 
 from __future__ import annotations
@@ -33,11 +34,12 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 def _explain_why_outdated(cluster: Cluster, facts: Mapping[str, Facts], lifted: list[str]) -> str:
     """Return a phrase that says why the inventory looks older than the cluster, or "" if it does not."""
     record = cluster.record
+    # The record has the history of the cluster's members. `machine=""` counts the changes of all machines.
     if record and (change := next(members.find_undone_changes(cluster, record, facts, machine=""), None)):
         return f"{change}, and it would undo that"
 
-    # A host that has since rejoined the cluster is no evidence, because a host that was down at that time may still
-    # block it.
+    # The inventory lists a host at an unblocked address. That is no evidence if the host has since rejoined the
+    # cluster, and so is a recorded member. Another host may merely have missed the unblocking, because it was down.
     recorded = record.roles if record else {}
     relisted = [host.name for host in cluster.hosts if host.ip in lifted and host.entry not in recorded]
     return f"it still lists {', '.join(relisted)}" if relisted else ""

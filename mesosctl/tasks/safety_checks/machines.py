@@ -2,10 +2,13 @@
 
 They refuse one machine that is listed as two hosts, a clone that is listed in place of its running original, and a
 member that would be renamed by accident. A host's *entry* is the address by which the inventory lists it. The cluster's
-record remembers the entry of each member.
+record remembers the entry of each member, in `Member.address`.
 
 A host stores which member it was installed as, but so does its clone. Only the id of the running machine
 (`NetworkFacts.machine`) tells them apart, so the machine at the member's recorded entry is queried too.
+
+An inventory has either a list of hosts for each role (`origins.has_lists`), or one mapping `hosts`. The advice differs
+between the two forms.
 """
 
 from __future__ import annotations
@@ -29,8 +32,8 @@ HOST_RENAMED = "host-renamed"
 def find_duplicate_machines(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal for each host that is the same machine as another host of the inventory.
 
-    Applying the roles of either would remove the services of the other. The advice keeps the one that is already a
-    member.
+    Applying the roles of either host would remove the services of the other. The advice is to keep the host that is
+    already a member.
     """
     recorded = cluster.record.roles if cluster.record else {}
     members_first = sorted(cluster.hosts, key=lambda host: host.entry not in recorded)
@@ -71,6 +74,7 @@ def format_inventory_line(cluster: Cluster, host: Host, name: str) -> str:
     if not cluster.origins.has_lists:
         return f"{name}: {{address: {host.entry}, …}}"
 
+    # Leave out the user and the port if they are the defaults.
     user = None if host.ssh.user == Ssh().user else host.ssh.user
     port = None if host.ssh.port == Ssh().port else host.ssh.port
     entry = host_entry.parse(host.ssh.address) if host.ssh.address else HostEntry(host.entry, port=port)
@@ -90,7 +94,7 @@ def _is_accidental_rename(cluster: Cluster, member: Member, host: Host) -> bool:
     """Whether a new entry would rename a member of a secured cluster, and so change its certificate and credentials.
 
     A host that is named after its IP address is exempt, because its name must change with the address. `agents.py`
-    checks the consequences of that.
+    checks what such a rename does to its agent.
     """
     has_new_address = all(map(is_address, (member.name, host.name))) and host.name == host.address
     return bool(cluster.vault) and member.name != host.name and not has_new_address

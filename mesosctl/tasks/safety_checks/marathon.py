@@ -18,6 +18,7 @@ from mesosctl.tasks.marathon import principal
 from mesosctl.tasks.mesos import tarball
 
 MEMORY = "memory"
+"""Stands in for a ZooKeeper path if Marathon keeps its state only in memory."""
 ANY_ROLE = "*"
 
 
@@ -75,8 +76,8 @@ def _check_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[P
     """Refuse to change the principal with which Marathon has registered at the master.
 
     A master rejects a known framework that returns with another principal. The change is allowed with Apache Mesos if
-    the run includes all hosts, because its masters then forget the framework. It is also allowed if a secured cluster
-    with mesosctl's own masters gives Marathon its first principal.
+    the run includes all hosts, because its masters then forget the framework. With mesosctl's own masters, it is
+    allowed if the cluster is secured and Marathon had no principal so far.
     """
     has_apache_master = any(
         host_facts.mesos.master and host_facts.mesos.master.runtime == tarball.APACHE for host_facts in facts.values()

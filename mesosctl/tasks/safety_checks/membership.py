@@ -1,8 +1,12 @@
 """Safety checks that compare the inventory's hosts with the members in the cluster's record.
 
-The *record* is what the servers (the hosts with ZooKeeper, a master or Marathon) remember about their cluster,
-including who changed its members. These checks refuse an inventory that drops a member which still runs services or
-tasks, reverts a colleague's change, or adds a server that cannot be reached.
+The *record* is what the servers remember about their cluster, including who changed its members. These checks refuse an
+inventory that drops a member which still runs services or tasks, reverts a colleague's change, or adds a server that
+cannot be reached.
+
+A host's *entry* is the address or name by which the inventory lists it. The record stores it as a member's `address`.
+Copies of the record have *diverged* if each has a change that the other lacks. `facts` is what each host has reported,
+by host name; its `enabled` lists the services that mesosctl has enabled.
 """
 
 from __future__ import annotations
@@ -66,6 +70,7 @@ def find_refusals(
 
     # The remaining changes of other people that this inventory would undo.
     for change in undone_by_address.values():
+        # A change of entry is recorded as a removal (no roles `after`), although a member with that name still exists.
         has_moved = not change.after and any(member.name == change.name for member in cluster.record.members)
         description = f"{change.author.user} gave it another entry" if has_moved else str(change)
         what = f"{description}, and this inventory would undo that"
