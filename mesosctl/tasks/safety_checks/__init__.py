@@ -60,12 +60,13 @@ def _check_zookeeper_members(survey: SurveyedRun) -> Iterable[Problem]:
         # operator to join it.
         return split
     # New, empty servers could outvote those that still have data from before a reset.
-    if outvoted := list(zookeeper_members.check_data_kept_by_reset(cluster, facts, survey.facts)):
-        return outvoted
+    if data_loss := list(zookeeper_members.check_data_kept_by_reset(cluster, facts, survey.facts)):
+        return data_loss
 
     # If the run changes the members one at a time, only its first step has to be safe now.
     changes = members.plan_changes(cluster, facts) if survey.changes_members else ()
-    return zookeeper_members.find_refusals(changes[0].after if changes else cluster, facts)
+    cluster_after_first_step = changes[0].after if changes else cluster
+    return zookeeper_members.find_refusals(cluster_after_first_step, facts)
 
 
 def _check_ownership(survey: SurveyedRun) -> Iterable[Problem]:
@@ -78,17 +79,16 @@ def _check_ownership(survey: SurveyedRun) -> Iterable[Problem]:
 
 def _check_first_secrets(survey: SurveyedRun) -> Iterable[Problem]:
     """Refuse to generate a cluster's secrets if the servers were asked whether it has some, and none has answered."""
-    return (
-        authority.check_secrets_may_be_generated(survey.cluster, survey.all_facts)
-        if survey.facts and survey.servers is not None
-        else ()
-    )
+    servers_were_asked = survey.servers is not None
+    if not (survey.facts and servers_were_asked):
+        return ()
+    return authority.check_secrets_may_be_generated(survey.cluster, survey.all_facts)
 
 
 def _check_certificates(survey: SurveyedRun) -> Iterable[Problem]:
     """Refuse a run that needs new certificates, if this machine lacks the CA's key."""
-    vault = survey.cluster.vault
-    if not vault or vault.signer:
+    vault = survey.cluster.vault  # the secrets of a secured cluster
+    if not vault or vault.signer:  # `signer` is the CA with its key
         return ()
     return authority.check_certificates_can_be_issued(survey.cluster, survey.facts)
 

@@ -125,9 +125,10 @@ def _refuse_renamed_agent(cluster: Cluster, host: Host, change: Reconfiguration,
 def _find_dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
     """Return the data disks that are in use, and that the new `flags` omit or list with another type."""
     assert facts.mesos.agent is not None
-    before, now = (offered.parse_amounts(version.get("resources", "")) for version in (facts.mesos.agent.flags, flags))
-    gone = {offered.disk_path(name) for name in before.keys() - now.keys()}
-    return [disk for disk in agent_identity.list_reserved_disks(facts) if disk in gone]
+    current_amounts = offered.parse_amounts(facts.mesos.agent.flags.get("resources", ""))
+    new_amounts = offered.parse_amounts(flags.get("resources", ""))
+    dropped_paths = {offered.disk_path(name) for name in current_amounts.keys() - new_amounts.keys()}
+    return [disk for disk in agent_identity.list_reserved_disks(facts) if disk in dropped_paths]
 
 
 def refuse_undrained_agent(cluster: Cluster, host: Host, change: Reconfiguration) -> Problem:
@@ -181,8 +182,8 @@ def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterato
     These are a new work_dir, settings by which the agent finds its containers, TLS, and authentication.
     """
     assert facts.mesos.agent is not None
-    before, now = facts.mesos.agent.flags, agent_flags(cluster, host)
-    old, new = before.get("work_dir", ""), now["work_dir"]
+    before, after = facts.mesos.agent.flags, agent_flags(cluster, host)
+    old, new = before.get("work_dir", ""), after["work_dir"]
     if old != new:
         yield AgentChange(
             "agent-work-dir",
@@ -191,21 +192,24 @@ def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterato
         )
         return
 
-    if not agent_identity.plan_reconfiguration(cluster, host, facts, agent_flags(cluster, host, facts)).former_name:
-        # An agent with a former name is already reported by `_check_identity`.
-        yield from _find_container_changes(host, facts, now)
+    # An agent whose name and address have both changed is already reported by `_check_identity`.
+    reconfiguration = agent_identity.plan_reconfiguration(cluster, host, facts, agent_flags(cluster, host, facts))
+    if not reconfiguration.former_name:
+        yield from _find_container_changes(host, facts, after)
 
-    if is_on(before, "LIBPROCESS_SSL_ENABLED") != is_on(now, "LIBPROCESS_SSL_ENABLED") and not is_on(now, DOWNGRADE):
-        switched = "on" if is_on(now, "LIBPROCESS_SSL_ENABLED") else "off"
+    switches_tls = is_on(before, "LIBPROCESS_SSL_ENABLED") != is_on(after, "LIBPROCESS_SSL_ENABLED")
+    # With `DOWNGRADE`, an agent accepts plain HTTP as well as TLS. It is set while `mesosctl secure` is at work.
+    if switches_tls and not is_on(after, DOWNGRADE):
+        switched = "on" if is_on(after, "LIBPROCESS_SSL_ENABLED") else "off"
         yield AgentChange(
             "agent-tls",
             f"TLS would be switched {switched}, but running executors would keep using the old protocol",
             STEP_BY_STEP if _can_secure_step_by_step(cluster) else LATER,
         )
 
-    required_login, requires_login = (is_on(flags, "authenticate_http_readwrite") for flags in (before, now))
+    required_login, requires_login = (is_on(flags, "authenticate_http_readwrite") for flags in (before, after))
     # An agent that has a `jwt_secret_key` gives every executor a token, whether or not it requires one.
-    if _is_turned_on(before, now, "authenticate_http_executors") and not before.get("jwt_secret_key"):
+    if _is_turned_on(before, after, "authenticate_http_executors") and not before.get("jwt_secret_key"):
         yield AgentChange("agent-authentication", "executors will need a token, and the running ones have none", LATER)
     elif required_login != requires_login and not is_on(before, DOWNGRADE):
         # A running executor does not start or stop sending a token when its agent's settings change.
@@ -229,9 +233,9 @@ def _check_framework_authentication(cluster: Cluster, facts: Mapping[str, Facts]
         if not (tasks and before and before.started):
             continue
 
-        now = master_flags(cluster, host)
+        after = master_flags(cluster, host)
         if any(
-            _is_turned_on(before.flags, now, flag)
+            _is_turned_on(before.flags, after, flag)
             for flag in ("authenticate_frameworks", "authenticate_http_frameworks")
         ):
             yield Problem(
@@ -256,34 +260,35 @@ def _can_secure_step_by_step(cluster: Cluster) -> bool:
     return bool(cluster.secure) and cluster.can(Capability.SECURE_WHILE_RUNNING)
 
 
-def _is_turned_on(before: Mapping[str, str], now: Mapping[str, str], flag: str) -> bool:
-    return is_on(now, flag) and not is_on(before, flag)
+def _is_turned_on(before: Mapping[str, str], after: Mapping[str, str], flag: str) -> bool:
+    return is_on(after, flag) and not is_on(before, flag)
 
 
-def _find_container_changes(host: Host, facts: Facts, now: Mapping[str, str]) -> Iterator[AgentChange]:
+def _find_container_changes(host: Host, facts: Facts, after: Mapping[str, str]) -> Iterator[AgentChange]:
     """Yield one change that lists the new settings with which the agent and its containers would lose each other."""
     assert facts.mesos.agent is not None
     runtime, before = facts.mesos.agent.runtime, facts.mesos.agent.flags
     # If the host no longer has the agent's old address, the executors have already lost the agent. The new address is
     # then allowed, because the agent cannot even be drained until it uses that address. `host.place` is None if the
     # inventory lists the host directly by its address.
-    has_moved = host.place is not None and before.get("ip") not in facts.network.addresses
+    has_lost_old_address = host.place is not None and before.get("ip") not in facts.network.addresses
 
     changed = []
-    removed_containerizers = _parse_names(before, "containerizers") - _parse_names(now, "containerizers")
+    removed_containerizers = _parse_names(before, "containerizers") - _parse_names(after, "containerizers")
     if removed_containerizers:
         changed.append(f"no containerizer {', '.join(sorted(removed_containerizers))}")
-    if now.get("recover") == "cleanup" and before.get("recover") != "cleanup":
+    if after.get("recover") == "cleanup" and before.get("recover") != "cleanup":
         changed.append("recover: cleanup")
 
-    changes_address = before.get("ip") and now.get("ip") and before["ip"] != now["ip"]
-    if changes_address and not has_moved:
-        changed.append(f"address {before['ip']} -> {now['ip']}")
+    changes_address = before.get("ip") and after.get("ip") and before["ip"] != after["ip"]
+    if changes_address and not has_lost_old_address:
+        changed.append(f"address {before['ip']} -> {after['ip']}")
 
-    for flag, default in APACHE_CONTAINERS.items() if runtime == tarball.APACHE else ():
-        old, new = before.get(flag, default), now.get(flag, default)
-        if old != new:
-            changed.append(f"{flag}: {old} -> {new}")
+    if runtime == tarball.APACHE:
+        for flag, default in APACHE_CONTAINERS.items():
+            old, new = before.get(flag, default), after.get(flag, default)
+            if old != new:
+                changed.append(f"{flag}: {old} -> {new}")
 
     if changed:
         yield AgentChange("agent-containers", f"the agent would lose its containers: {'; '.join(changed)}")

@@ -46,9 +46,10 @@ def find_refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
         yield refusal
     elif vault := cluster.vault:
         known = {*(authority.fingerprint for authority in vault.authorities), *vault.retired}
-        if foreign_hosts := [
+        foreign_hosts = [
             name for name, host_cas in trusted.items() if host_cas and host_cas[0].fingerprint not in known
-        ]:
+        ]
+        if foreign_hosts:
             yield Problem(
                 HOST_AUTHORITY,
                 tuple(foreign_hosts),
@@ -65,10 +66,12 @@ def find_hosts_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str
     """
     retired = cluster.vault.retired if cluster.vault else ()
     in_use = {name: host.identity.authorities[0] for name, host in facts.items() if host.identity.authorities}
-    hosts = tuple(name for name, authority in in_use.items() if authority.fingerprint in retired)
+    hosts_behind = tuple(name for name, authority in in_use.items() if authority.fingerprint in retired)
 
-    has_current_server = any(host.name in in_use and host.name not in hosts for host in identity.servers(cluster))
-    return hosts if has_current_server else ()
+    has_current_server = any(
+        host.name in in_use and host.name not in hosts_behind for host in identity.servers(cluster)
+    )
+    return hosts_behind if has_current_server else ()
 
 
 def check_machine_is_current(cluster: Cluster, trusted: Trusted) -> Problem | None:
@@ -117,9 +120,7 @@ def _check_vault_is_current(
 
     if any(_is_current(vault, host_cas) for host_cas in deciding):
         # Ignore a host that was restored to the middle of a finished rotation. It is behind this machine, not ahead.
-        related = [
-            host_cas for host_cas in related if not any(known.fingerprint in vault.retired for known in host_cas)
-        ]
+        related = [host_cas for host_cas in related if not any(ca.fingerprint in vault.retired for ca in host_cas)]
     if is_known and all(_is_current(vault, host_cas) for host_cas in related):
         return None
 
@@ -133,11 +134,11 @@ def _check_vault_is_current(
     elif is_known:
         what = "this machine is out of date: another one has rotated the cluster's certificates and passwords"
     else:
-        theirs = max(authority.made for host_cas in deciding for authority in host_cas)
-        ours = max(authority.made for authority in vault.authorities)
+        hosts_date = max(authority.made for host_cas in deciding for authority in host_cas)
+        own_date = max(authority.made for authority in vault.authorities)
         what = (
             "this machine is out of date: its certificates and passwords are not those of the cluster "
-            f"(the hosts' were made on {theirs} UTC, this machine's on {ours})"
+            f"(the hosts' were made on {hosts_date} UTC, this machine's on {own_date})"
         )
     return Problem(CLUSTER_SECRETS, (), what, fix)
 
@@ -182,7 +183,8 @@ def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], margin: ti
 
     The result is empty if this machine has the CA's key, and so can issue new ones.
     """
-    vault, until = cluster.vault, datetime.now(UTC) + margin
+    vault = cluster.vault
+    until = datetime.now(UTC) + margin
     if not vault or vault.signer:
         return ()
 

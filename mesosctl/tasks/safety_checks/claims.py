@@ -45,7 +45,8 @@ class Claims:
 
 def list_bootstrap_claims(cluster: Cluster, host: Host, facts: Facts) -> Claims:
     """Return what `bootstrap` would claim on a host."""
-    stages = STAGES[[stage.name for stage in STAGES].index(_FIRST_STAGE) :]
+    first_index = [stage.name for stage in STAGES].index(_FIRST_STAGE)
+    stages = STAGES[first_index:]
     resources = [resource for stage in stages for resource in resources_of(stage, cluster, host, facts)]
     return collect_claims(resources, ports.list_listening_ports(cluster, host))
 

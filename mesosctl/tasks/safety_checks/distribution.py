@@ -35,9 +35,9 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
         for program, configured in (("mesos-master", host_facts.mesos.master), ("mesos-agent", host_facts.mesos.agent)):
             if configured and configured.started and configured.runtime:
-                now = runtime.predict_runtime(cluster, host_facts, program, configured.runtime)
-                if now != configured.runtime:
-                    changed.setdefault((configured.runtime, now), []).append(host.name)
+                declared = runtime.predict_runtime(cluster, host_facts, program, configured.runtime)
+                if declared != configured.runtime:
+                    changed.setdefault((configured.runtime, declared), []).append(host.name)
                     break
 
         marathon = host_facts.mesos.marathon
@@ -50,12 +50,12 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
                 "set marathon.home to the folder of Apache's Marathon",
             )
 
-    for (before, now), names in changed.items():
-        into = runtime.NAMES.get(now, f"nothing, since there is no Mesos in {cluster.mesos.prefix}")
+    for (present, declared), names in changed.items():
+        into = runtime.NAMES.get(declared, f"nothing, since there is no Mesos in {cluster.mesos.prefix}")
         yield Problem(
             "mesos-distribution",
             tuple(names),
-            f"{runtime.NAMES[before]} would become {into}: all tasks would end, and the registry and Marathon's apps "
+            f"{runtime.NAMES[present]} would become {into}: all tasks would end, and the registry and Marathon's apps "
             "would be lost, because neither runtime reads the other's data",
             "restore the previous distribution in the inventory. To change it, set up a second cluster on other hosts "
             "and run the apps there",

@@ -39,12 +39,16 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
             )
 
         # The host may already have Docker's repository in an apt source of its own. `component` is the channel there.
-        sources = docker_repository.find_existing_sources(cluster, host_facts)
-        if source == "docker" and sources and cluster.docker.channel not in {item.component for item in sources}:
+        apt_sources = docker_repository.find_existing_sources(cluster, host_facts)
+        if (
+            source == "docker"
+            and apt_sources
+            and cluster.docker.channel not in {item.component for item in apt_sources}
+        ):
             yield Problem(
                 "docker-channel",
                 (host.name,),
-                f"{sources[0].file} has Docker's repository without its channel {cluster.docker.channel}",
+                f"{apt_sources[0].file} has Docker's repository without its channel {cluster.docker.channel}",
                 "add the channel to that file: apt accepts no second file with another key",
             )
 

@@ -17,6 +17,7 @@ from mesosctl.tasks.record import edition
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse an older edition than the cluster has, and a newer one while the last upgrade can still be rolled back."""
     recorded = edition.read_recorded(cluster, facts)
+    # A host is blank if it has never been part of a cluster. A cluster of blank hosts may have any edition.
     if edition.choose_for_record(cluster) < recorded and not all(map(edition.is_blank, facts.values())):
         yield _refuse_older_edition(cluster, recorded)
 

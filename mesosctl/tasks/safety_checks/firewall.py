@@ -19,20 +19,21 @@ def find_refusals(survey: SurveyedRun) -> Iterator[Problem]:
     A host is new if it runs none of the cluster's services yet. Only firewalls to which mesosctl has already added
     rules are considered.
     """
-    cluster, outside_facts = survey.cluster, survey.servers
+    cluster = survey.cluster
+    outside_facts = survey.servers  # what the servers outside the run have reported, by host name
     if not (outside_facts and rules.is_managed(cluster)):
         return
 
     new_hosts = [host for host in survey.hosts if host.name in survey.facts and not survey.facts[host.name].enabled]
-    closed: list[str] = []
+    blocking_servers: list[str] = []
     for server in identity.servers(cluster):
         if server.name not in outside_facts or not outside_facts[server.name].firewall.added:
             continue
         if any(rules.list_missing_rules_for(host, cluster, server, outside_facts[server.name]) for host in new_hosts):
-            closed.append(server.name)
+            blocking_servers.append(server.name)
 
-    if closed:
+    if blocking_servers:
         names = [host.name for host in new_hosts]
-        text = f"the firewall of {', '.join(closed)} does not admit {', '.join(names)} yet"
-        fix = f"include those servers: mesosctl bootstrap --limit {','.join([*names, *closed])}"
+        text = f"the firewall of {', '.join(blocking_servers)} does not admit {', '.join(names)} yet"
+        fix = f"include those servers: mesosctl bootstrap --limit {','.join([*names, *blocking_servers])}"
         yield Problem("firewall-closed", (), text, fix)

@@ -100,7 +100,7 @@ def _list_configured_servers(facts: Facts) -> set[str]:
     mesos, record = facts.mesos, facts.identity.record
     addresses = set(record.servers if record else ())
 
-    if facts.zookeeper.ours:
+    if facts.zookeeper.ours:  # mesosctl has written zoo.cfg
         addresses |= {peer.address.strip("[]") for peer in facts.zookeeper.peers.values()}
     for service, program in (("mesos-master", mesos.master), ("marathon", mesos.marathon)):
         if program and service in mesos.installed:
@@ -108,7 +108,7 @@ def _list_configured_servers(facts: Facts) -> set[str]:
     if "mesos-master" in mesos.installed:
         addresses.update(mesos.masters)
     if mesos.installed & {"mesos-agent", "marathon"}:
-        addresses.update(facts.identity.followed)
+        addresses.update(facts.identity.followed)  # where the agent and Marathon look for the leading master
     return addresses
 
 
@@ -186,9 +186,11 @@ def _check_cluster_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator
     Comparing addresses does not find them all, because two clusters may have had servers at the same addresses.
     """
     own_id = cluster.record.id if cluster.record else ""
-    if own_id and (
-        foreign_hosts := tuple(name for name, host in facts.items() if _get_cluster_id(host) not in ("", own_id))
-    ):
+    if not own_id:
+        return
+
+    foreign_hosts = tuple(name for name, host in facts.items() if _get_cluster_id(host) not in ("", own_id))
+    if foreign_hosts:
         foreign_id = _get_cluster_id(facts[foreign_hosts[0]])
         what = f"belongs to another cluster, whose id is {foreign_id[:8]} instead of {own_id[:8]}"
         yield Problem(OTHER_CLUSTER, foreign_hosts, what, MOVE, may_be_accepted=True)
@@ -209,7 +211,8 @@ def _check_common_members(
         servers = _list_configured_servers(host_facts)
         others = {address for address in (*servers, *host_facts.identity.agents) if names.get(address) != name}
         is_server = name in map(names.get, servers)
-        if is_server and others and not any(other in names or other in cluster.lost_hosts for other in others):
+        knows_any_other = any(other in names or other in cluster.lost_hosts for other in others)
+        if is_server and others and not knows_any_other:
             other_hosts = list_some(sorted(others), "hosts")
             what = f"is a server of a cluster with {other_hosts}, and the inventory has none of these"
             fix = "check the inventory and the addresses in it. If those hosts are gone, it is the same cluster"
@@ -246,10 +249,10 @@ def _check_cluster_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterato
         name: host_facts.identity.record.name for name, host_facts in facts.items() if host_facts.identity.record
     }
     for other_name in sorted(set(recorded.values()) - {cluster.name}):
-        former = find_likeliest_folder(other_name, folders.collect_routes(cluster.hosts), cluster.path)
+        former_state = find_likeliest_folder(other_name, folders.collect_routes(cluster.hosts), cluster.path)
         fix = (
             "check the inventory and the addresses in it. To rename the cluster, first copy the files of "
-            f"{former.folder} to {cluster.state_dir}"
+            f"{former_state.folder} to {cluster.state_dir}"
         )
         if cluster.origins.is_unnamed:
             fix = f"if these are the right hosts, write `name: {other_name}` into the inventory"

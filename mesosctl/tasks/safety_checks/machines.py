@@ -66,7 +66,9 @@ def check_changed_entries(
             clones.append(_make_clone_refusal(member, host))
         elif _is_accidental_rename(cluster, member, host):
             lines_by_host[host.name] = format_inventory_line(cluster, host, member.name)
-    return clones or ([_make_rename_refusal(cluster, lines_by_host)] if lines_by_host else [])
+    if clones:
+        return clones
+    return [_make_rename_refusal(cluster, lines_by_host)] if lines_by_host else []
 
 
 def format_inventory_line(cluster: Cluster, host: Host, name: str) -> str:
@@ -86,8 +88,8 @@ def _is_clone(facts: Facts, original: Facts | None) -> bool:
     if not (original and original.identity.record and facts.identity.record):
         # The recorded entry may lead to an unrelated machine by now.
         return False
-    is_member = original.identity.record.id == facts.identity.record.id
-    return is_member and original.network.machine != facts.network.machine
+    is_same_cluster = original.identity.record.id == facts.identity.record.id
+    return is_same_cluster and original.network.machine != facts.network.machine
 
 
 def _is_accidental_rename(cluster: Cluster, member: Member, host: Host) -> bool:
@@ -96,8 +98,8 @@ def _is_accidental_rename(cluster: Cluster, member: Member, host: Host) -> bool:
     A host that is named after its IP address is exempt, because its name must change with the address. `agents.py`
     checks what such a rename does to its agent.
     """
-    has_new_address = all(map(is_address, (member.name, host.name))) and host.name == host.address
-    return bool(cluster.vault) and member.name != host.name and not has_new_address
+    is_named_after_address = all(map(is_address, (member.name, host.name))) and host.name == host.address
+    return bool(cluster.vault) and member.name != host.name and not is_named_after_address
 
 
 def _make_clone_refusal(member: Member, host: Host) -> Problem:

@@ -48,7 +48,8 @@ def _check_state_location(cluster: Cluster, facts: Mapping[str, Facts]) -> Itera
 
     for current in _find_started_marathons(facts).values():
         old = current.zk_path if current.flags.get("internal_store_backend", "zk") == "zk" else MEMORY
-        if not cluster.with_role(Role.MARATHON) or old in (new, MEMORY, ""):
+        has_state_to_lose = old not in (MEMORY, "")
+        if not cluster.with_role(Role.MARATHON) or old == new or not has_state_to_lose:
             continue
 
         yield Problem(
@@ -82,11 +83,13 @@ def _check_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[P
     has_apache_master = any(
         host_facts.mesos.master and host_facts.mesos.master.runtime == tarball.APACHE for host_facts in facts.values()
     )
+    # `old` is None if the principal does not change, and "" if Marathon had no principal.
     old, new = principal.find_former_principal(cluster, facts), principal.get_declared_principal(cluster)
     if old is None or (has_apache_master and all(host.name in facts for host in cluster.hosts)):
         return
 
-    if old or has_apache_master or not cluster.secure:
+    is_first_in_secured_cluster = not old and not has_apache_master and cluster.secure
+    if not is_first_in_secured_cluster:
         yield Problem(
             "marathon-principal",
             (),

@@ -44,12 +44,15 @@ def find_refusals(
         # Nothing is installed yet, or everything has been removed.
         return
 
-    heads = find_diverged_copies(recall.list_known_records(cluster, facts))
-    if heads:
-        yield _make_diverged_refusal(heads)
+    diverged_copies = find_diverged_copies(recall.list_known_records(cluster, facts))
+    if diverged_copies:
+        yield _make_diverged_refusal(diverged_copies)
 
+    # With diverged copies there is no single history to compare with. This machine may undo its own changes.
     undone = (
-        [] if heads else members.find_undone_changes(cluster, cluster.record, facts, cache.read_machine_token(cluster))
+        []
+        if diverged_copies
+        else members.find_undone_changes(cluster, cluster.record, facts, cache.read_machine_token(cluster))
     )
     undone_by_address = {change.address: change for change in undone if change.name not in leaving}
 
@@ -63,9 +66,10 @@ def find_refusals(
         )
         if remaining_work or change:
             reasons = ". ".join(filter(None, (remaining_work, str(change or ""))))
-            is_lost = member.name not in unlisted_facts
+            is_unreachable = member.name not in unlisted_facts
             yield replace(
-                make_removed_member_refusal(cluster, member, reasons, is_lost=is_lost), may_be_accepted=may_be_accepted
+                make_removed_member_refusal(cluster, member, reasons, is_lost=is_unreachable),
+                may_be_accepted=may_be_accepted,
             )
 
     # The remaining changes of other people that this inventory would undo.
@@ -108,6 +112,7 @@ def make_removed_member_refusal(cluster: Cluster, member: Member, reason: str, *
     command = f"mesosctl remove {member.name}"
     # Until the record has its first revision, every host looks new.
     if candidates and cluster.record and cluster.record.revision:
+        # NAME=ENTRY, or just NAME if the two are the same.
         successor = "=".join(dict.fromkeys((candidates[0].name, candidates[0].entry)))
         command = f"mesosctl replace {member.name} {successor}"
 
@@ -130,13 +135,18 @@ def _describe_remaining_work(member: Member, facts: Facts | None, cluster_id: st
     `facts` is None if the member did not answer.
     """
     if facts is None:
-        return ("It cannot be reached, and its servers may still run" if member.is_server else ""), True
+        reason = "It cannot be reached, and its servers may still run" if member.is_server else ""
+        return reason, True
     if facts.identity.record and facts.identity.record.id not in ("", cluster_id):
         # The machine now belongs to another cluster.
         return "", True
 
     # Look at enabled services, not only running ones, because a stopped service comes back with the next reboot.
-    services = [part.service for part in COMPONENTS if part.role in SERVER_ROLES and part.service in facts.enabled]
+    services = [
+        component.service
+        for component in COMPONENTS
+        if component.role in SERVER_ROLES and component.service in facts.enabled
+    ]
     if services:
         is_stopped = facts.init == "systemd" and facts.running.isdisjoint(services)
         return f"It still has {', '.join(services)}, which could take the lead after it is cut off", is_stopped
@@ -148,14 +158,16 @@ def _describe_remaining_work(member: Member, facts: Facts | None, cluster_id: st
     return "", True
 
 
-def _make_diverged_refusal(heads: Collection[Record]) -> Problem:
+def _make_diverged_refusal(copies: Collection[Record]) -> Problem:
     """Return the refusal for copies of the record that disagree, listing the changes that not all of them have."""
-    common = set.intersection(*(set(head.changes) for head in heads))
-    sides = (list_some([str(change) for change in head.changes if change not in common], "changes") for head in heads)
+    common = set.intersection(*(set(copy.changes) for copy in copies))
+    differences = (
+        list_some([str(change) for change in copy.changes if change not in common], "changes") for copy in copies
+    )
     return Problem(
         RECORD_DIVERGED,
         (),
-        f"the members were changed while different servers were down: {'; meanwhile '.join(sides)}",
+        f"the members were changed while different servers were down: {'; meanwhile '.join(differences)}",
         "make the inventory list exactly the hosts that should stay, and accept this. The revocations of both stay",
         may_be_accepted=True,
     )
