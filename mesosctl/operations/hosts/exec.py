@@ -16,7 +16,7 @@ OnLine = Callable[[str, str], None]
 """Called with a host and a line of output as it arrives, from that host's thread."""
 
 EXIT_STATUS = "exit-status"
-"""The cause of a failure if the command exited with a status other than 0."""
+"""The code of a host's failure in the report, if the command exited with a status other than 0."""
 
 
 @dataclass(slots=True, kw_only=True)

@@ -3,7 +3,8 @@
 It moves the host's persistent volumes and tasks to other agents, and takes its ZooKeeper server out of the ensemble. It
 then undoes everything that mesosctl has set up on the host, but keeps the volumes that cannot move. Finally it deletes
 the host from the inventory, and reconfigures the other hosts. Each step can be repeated, so running the command again
-continues after an interruption.
+continues after an interruption. While a removal is unfinished, an empty file on this machine, the "departure marker",
+remembers the host's name.
 
 With `--force` the host counts as lost: it is never contacted, and its tasks and volumes are given up. `replace` uses
 the functions of this module too.
@@ -49,7 +50,7 @@ class Update(Plan):
     """The plan to apply a changed inventory to the hosts that stay."""
 
     upgrade: ImplicitUpgrade | None = None
-    """Set if applying the inventory also changes their version."""
+    """Set if applying the inventory also changes the version of the software on those hosts."""
     dry_runs: Sequence[Report] = ()
     """The dry runs of all parts of the operation. They show which services will restart."""
 
@@ -145,6 +146,7 @@ class FinishDeparture(Operation[Update, Outcome]):
     name: str
     """The name of the host that has left."""
     may_shrink = True
+    """Allow an inventory in which only a single server is left."""
 
     def plan(self, context: ClusterReader) -> Update:
         return Update(**plan_steps(context, workflow.steps_for(context.limit), "Make these changes?").fields())
@@ -192,7 +194,7 @@ def plan_departure(
         zookeeper_members=[member.name for member in after.cluster.with_role(Role.ZOOKEEPER)],
     )
 
-    # Try out the cleanup of the leaving host, and plan the move of its tasks.
+    # Make a dry run of the cleanup of the leaving host, and plan the move of its tasks.
     if not force:
         leaving_context = context.on(host).accepting("zookeeper-members")  # it will have left the ensemble by then
         steps = reset.build_steps(leaving_context.limit, data=True, keep_access=frozenset())
@@ -232,8 +234,8 @@ def dry_run_inventory(context: ClusterReader) -> Report:
 def plan_implicit_upgrade(context: ClusterReader, dry_run: Report | None) -> ImplicitUpgrade | None:
     """Return the change of version that applying the inventory would cause, or None if there is none.
 
-    Such a change is announced instead of refused, because `upgrade` may itself be refused until a lost server has been
-    replaced.
+    Such a change is announced instead of refused. A refusal would send the operator to `mesosctl upgrade`, which may
+    itself be refused until a lost server has been replaced.
     """
     if not implicit.is_possible(context):
         return None
@@ -328,7 +330,7 @@ def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter:
 
 
 def give_up_or_warn(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
-    """Tell Marathon that the host's volumes are gone, and only warn if that fails.
+    """Tell Marathon that the host's volumes are gone. If that fails, only warn.
 
     It must be possible to remove a host while Marathon is down. `names` are the host names of its agent.
     """
@@ -383,8 +385,9 @@ def mark_gone(context: ClusterWriter, host: Host) -> None:
 
 
 def mark_agent_gone(context: ClusterWriter, host: Host) -> None:
-    """Tell the masters that a lost host's agent is gone, so that they refuse it and the frameworks replace its
-    tasks.
+    """Tell the masters that a lost host's agent is gone.
+
+    They then refuse that agent if it returns, and the frameworks replace its tasks.
     """
     if not host.has(Role.AGENT):
         return
@@ -413,7 +416,7 @@ def write_inventory(context: ClusterWriter, leaving: str, text: bytes) -> Cluste
     """Write a new inventory, and return the context for it.
 
     The departure marker of the `leaving` host is created first. It lets the same command resume after an interruption,
-    although the inventory then lists other hosts.
+    although the inventory may then no longer list that host.
     """
     with lock_state_folder(ClusterState(context.cluster.state_dir)):
         get_departure_marker(context.cluster, leaving).touch(mode=0o600)
@@ -434,8 +437,9 @@ def require_host(cluster: Cluster, name: str) -> Host:
 
 
 def require_ip_address(host: Host) -> str:
-    """Return the IP address by which the other hosts know a host. Raises UsageError if none can resolve its name."""
+    """Return the IP address by which the other hosts know a host. Raises UsageError if no host can resolve its name."""
     if not is_address(host.ip):
+        # `entry` is the name or address under which the inventory lists the host.
         fix = f"give it its `address` in {'host_settings' if host.name == host.entry else 'the inventory'} first"
         raise UsageError(f"no host can resolve {host.entry}", fix=fix)
     return host.ip

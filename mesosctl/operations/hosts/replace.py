@@ -104,7 +104,8 @@ class Replace(Operation[Succession, Outcome]):
         old, joined = plan.departure.host, context.with_inventory(plan.inventory)
         store(joined.cluster, plan.host_keys)
 
-        # Only a trusted host can be contacted, so the safety checks may see the new host here for the first time.
+        # A host can be contacted only once its key is trusted. So if the key was unknown, the safety checks have not
+        # seen the new host yet, and are made now.
         joined.lock_hosts([plan.new], self._select_resolving_servers(joined))
         joined = joined.with_resolved_cluster()
         if plan.host_keys:
@@ -130,8 +131,7 @@ class Replace(Operation[Succession, Outcome]):
         return Outcome()
 
     def _select_resolving_servers(self, joined: ClusterReader) -> list[Host]:
-        """Return the servers whose facts must be gathered again, because they have not looked up the new host's name
-        yet.
+        """Return the servers whose facts must be gathered again, so that they look up the new host's name.
 
         There are none if the new host was given by its IP address.
         """
@@ -227,6 +227,7 @@ def _make_changed_key_error(cluster: Cluster, finding: HostKeyScan) -> MesosctlE
     """
     assert finding.key
     what = f"its SSH host key has changed, or is revoked: it presents {finding.key.fingerprint}"
+    # A key is "pinned" if the inventory itself sets it.
     if finding.pinned or not finding.stored:
         return MesosctlError(what, where=finding.host, fix=f"check that key, and host_keys in {cluster.path.name}")
     known = finding.stored[0]

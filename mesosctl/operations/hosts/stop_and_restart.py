@@ -41,6 +41,7 @@ class StopCluster(Operation[StopPlan, Outcome]):
         )
 
     def impact(self, plan: StopPlan, context: ClusterReader) -> Impact:
+        # Marathon may be stopped afterwards, so the apps cannot be checked.
         return Impact(is_watched=False)
 
     def apply(self, plan: StopPlan, context: ClusterWriter) -> Outcome:

@@ -1,7 +1,8 @@
 """The operation behind `mesosctl unlock`, which releases the locks that a killed run has left on the hosts.
 
 A run of mesosctl locks the hosts that it changes, so that two operators cannot change them at once. The lock on each
-host records its "holder": the run, its owner, and any program that the run is still executing there.
+host records its "holder": the run, the user who started it, and any shell program that the run is still executing on
+the host.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     accepts = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        """Return no hosts, so that the runner does not try to lock any."""
+        """Return no hosts, because mesosctl would otherwise try to lock them before this operation."""
         return ()
 
     def plan(self, context: ClusterReader) -> UnlockPlan:
@@ -89,7 +90,11 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
 
 
 def _release_locks(run: Run, holders: Mapping[str, Holder]) -> None:
-    """Release the locks of these holders. A lock that another run has taken since the plan stays."""
+    """Release the locks of these holders.
+
+    A lock stays if another run has taken it since the plan. It also stays if its holder has started a program since,
+    and that host then counts as failed.
+    """
     answers = probe.ask(run, "unlock", lambda host: build_unlock_script(holders[host.name].run))
     for host in run.alive:
         if text := answers[host.name].first("held_by"):

@@ -78,8 +78,8 @@ def _describe_agent_deadlines(cluster: Cluster, stopping: Sequence[Host], facts:
 def _estimate_recovery_timeout(facts: Facts) -> float:
     """Return the recovery timeout, in seconds, of a task for which the agent has recorded none.
 
-    Apache Mesos or an earlier release has started such a task. The endless timeout was introduced later, so it cannot
-    apply.
+    Such a task was started by Apache Mesos or by an earlier release. The practically endless timeout
+    (`FOREVER_SECONDS`) was introduced later. So the task cannot have it, even if the agent's flag has it now.
     """
     flag = facts.mesos.agent.flags.get("recovery_timeout", "") if facts.mesos.agent else ""
     seconds = parse_duration_seconds(flag)

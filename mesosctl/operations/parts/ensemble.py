@@ -65,8 +65,8 @@ def change_members(run: ApplyingRun, cluster: Cluster, changes: Sequence[MemberC
     """
     for change in changes:
         if not _MembershipChange(run, change, mode).carry_out():
-            # The server in question may not serve, whether it was joining or leaving. The rest of the run gets the
-            # members without it.
+            # The server that was joining or leaving may not be serving. So the rest of the run uses the list of members
+            # that lacks it.
             reached = change.before if change.joins else change.after
             _note_unfinished_change(run, change.host, reached)
             return reached
@@ -105,7 +105,10 @@ def _note_unfinished_change(run: ApplyingRun, host: str, reached: Cluster) -> No
 
 
 class _Reconfiguration:
-    """Reconfigures ZooKeeper servers in extra stages of a run. `title` is part of the name of those stages."""
+    """Reconfigures ZooKeeper servers in extra stages of a run. `title` is part of the name of those stages.
+
+    A stage applies "resources" to hosts. These are desired states, such as a file's content or a running service.
+    """
 
     def __init__(self, run: ApplyingRun, title: str, mode: Mode) -> None:
         self._run = run
@@ -135,7 +138,7 @@ class _Reconfiguration:
         if len(names) == len(_list_members(cluster)):
             self._apply_stage(cluster, {name: [_make_membership_check(cluster)] for name in live_hosts})
 
-        # Restarts may have moved the leadership, and the next step decides by these facts.
+        # Restarts may have moved the leadership, so ask the servers again. The next step depends on who leads.
         self._refresh_facts(cluster, live_hosts)
         return bool(live_hosts) and all(map(self._run.is_alive, live_hosts))
 
@@ -217,7 +220,11 @@ def _list_members(cluster: Cluster) -> list[str]:
 
 
 def _make_handover_command() -> Command:
-    """Return a resource that makes ZooKeeper restart, so that the other servers elect another leader meanwhile."""
+    """Return a resource that makes ZooKeeper restart, so that the other servers elect another leader meanwhile.
+
+    The command itself does nothing. Its `notify` requests the restart, unless the file in `dirty/` shows that one is
+    pending already.
+    """
     return Command(
         name="leadership handover",
         check=f"[ -e {STATE_DIR}/dirty/zookeeper ]",

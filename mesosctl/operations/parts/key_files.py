@@ -143,9 +143,7 @@ def stage_rotation(cluster: Cluster) -> Keys:
 
 
 def staged_operator_key(cluster: Cluster) -> Path:
-    """Return the path of the private half of the operator's staged key, so that it can be tried before it is
-    adopted.
-    """
+    """Return the path of the operator's staged private key, so that it can be tried before it is adopted."""
     return _successor_path(ClusterState(cluster.state_dir).operator_key)
 
 
@@ -161,11 +159,11 @@ def adopt_staged_keys(cluster: Cluster) -> Keys:
 
 
 def merge_keys_from_hosts(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
-    """Return the cluster's keys, completed with what the hosts know.
+    """Return the cluster's keys, completed with what the hosts have reported (`facts`).
 
     This adds the revoked keys and the keys of other operators, and chooses the nodes' key. This machine's own nodes'
-    key wins if a master has it. Otherwise the one that most masters have is used, and `store` saves it in the state
-    folder. A revoked key is never chosen, and a machine that has no nodes' key gets none.
+    key wins if a master has it. Otherwise the key that most masters have is used, and `store` saves it in the state
+    folder. A revoked key is never chosen. If `cluster.keys` has no nodes' key at all, the result has none either.
     """
     keys = replace(cluster.keys, replaced=list_revoked_keys(cluster), colleagues=_find_colleague_keys(cluster, facts))
     replaced = {extract_key(line) for line in keys.replaced.splitlines()}

@@ -30,9 +30,10 @@ SOFTWARE = tasks.get_stage("packages")
 def add_package_facts(
     cluster: Cluster, host: Host, facts: Facts, execute: Execute, stage: tasks.Stage = SOFTWARE
 ) -> Facts:
-    """Return the host's facts, completed with what installing the stage's packages would do (`Extra.PACKAGES`).
+    """Return the facts that a host has reported, completed with what installing the stage's packages would do.
 
-    `execute` runs a program on the host. Raises TransportError.
+    That prediction is the optional part `Extra.PACKAGES` of the facts. `execute` runs a shell program on the host.
+    Raises TransportError.
     """
     packages = (item for item in tasks.resources_of(stage, cluster, host, facts) if isinstance(item, Packages))
     not_installed = [item for item in packages if not facts.installed_packages.issuperset(item.names)]

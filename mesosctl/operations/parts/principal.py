@@ -27,7 +27,10 @@ from mesosctl.tasks.mesos.master import COMPONENT as MASTER
 STAGE = MARATHON.stage
 """The stage of a run before which the principal is changed."""
 ABSENCE = 300
-"""After how many seconds a stopped agent starts by itself, in case the run dies. Executors wait for 15 minutes."""
+"""After how many seconds a stopped agent starts by itself, in case mesosctl dies.
+
+This is well within the 15 minutes for which executors wait for their agent.
+"""
 AWAY = "/run/mesosctl-agent-away"
 """The file that exists on an agent's host while that automatic start is pending."""
 
@@ -35,13 +38,14 @@ AWAY = "/run/mesosctl-agent-away"
 def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
     """Whether the principal has to be changed.
 
-    It does if Marathon has run with a principal that differs from the inventory's, or if the leading master still knows
-    Marathon by such a principal.
+    That is the case if Marathon has run with a principal that differs from the inventory's, or if the leading master
+    still knows Marathon by such a principal.
     """
     is_master_running = any(MASTER.service in facts.running for facts in run.facts.values())
     if is_master_running and principal.find_former_principal(cluster, run.facts) is not None:
         return True
 
+    # Make a dry run of the command that makes a master forget the old principal. If it would run, a master knows it.
     results: list[Result] = []
 
     def look(host: Host) -> None:
@@ -133,12 +137,14 @@ def _resources_to_stop_marathon(run: ApplyingRun, cluster: Cluster, host: Host) 
 
 
 def _resources_to_stop_agent(run: ApplyingRun, cluster: Cluster, host: Host) -> list[Resource]:
-    """Return the commands that stop the host's agent, and that start it again after `ABSENCE` seconds.
+    """Return the commands that stop the host's agent, and that start it again after `AUTO_START_SECONDS`.
 
-    A background process makes that start, so it happens even if this run dies. Deleting the file `AWAY` cancels it.
+    A background process makes that start, so it happens even if mesosctl dies. Deleting `AUTO_START_FILE` cancels it.
     """
     facts = run.facts[host.name]
     start = f"systemctl start {AGENT.service}" if facts.init == "systemd" else f"/etc/init.d/{AGENT.service} start"
+    # The file has the PID of the shell that stopped the agent, which the background process gets as `$0`. So a process
+    # left by an earlier attempt does nothing.
     later = f'sleep {ABSENCE}; [ "$(cat {AWAY})" != $0 ] || {{ rm {AWAY}; {start}; }}'
     return [
         replace(item, apply=f"echo $$ >{AWAY}; setsid sh -c '{later}' $$ </dev/null >/dev/null 2>&1 &\n{item.apply}")

@@ -19,7 +19,6 @@ from mesosctl.model.secret_keys import SecretKeys, format_keys, merge_keys, pars
 from mesosctl.model.state import ClusterState
 
 KEPT = ".before-repair"
-"""Suffix of the copy of a damaged file."""
 
 
 def read_secret_keys(state: ClusterState) -> SecretKeys:
@@ -56,9 +55,9 @@ def store_secret_keys(state: ClusterState, keys: SecretKeys, *, create: bool = F
 def add_secret_keys(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, create: bool = False) -> Cluster:
     """Return the cluster with the secret keys that this machine and the cluster's servers have.
 
-    Keys on other hosts are ignored, because root on an agent must not be able to add one. With `store`, all keys are
-    saved on this machine, before any host gets or loses one. With `create`, a first key is generated if there is none.
-    Raises MesosctlError.
+    Servers are the hosts with ZooKeeper, a master or Marathon. Keys on other hosts are ignored, because root on an
+    agent must not be able to add one. With `store`, all keys are saved on this machine, before any host gets or loses
+    one. With `create`, a first key is generated if there is none. Raises MesosctlError.
     """
     servers = (
         host_facts for name, host_facts in facts.items() if cluster.has_host(name) and cluster.host(name).is_server

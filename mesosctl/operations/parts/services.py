@@ -62,8 +62,8 @@ def _list_installed_services(stage: tasks.Stage, cluster: Cluster, host: Host, f
 def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
     """Return the names of the services that only `bootstrap` may start.
 
-    Those are the services that are not enabled yet, and whose unit `bootstrap` still has to write, or which it still
-    has to take over from an installation that mesosctl did not make.
+    Such a service is not enabled yet, and `bootstrap` still has work to do for it: either it has to write the service's
+    unit, or it has to take the service over from an installation that mesosctl did not make.
     """
     unwritten = {item.path for item in declared if isinstance(item, File)} - facts.ownership.paths
     foreign = facts.mesos.strangers.keys() - facts.mesos.installed
@@ -83,6 +83,7 @@ def make_restart_step(component: Component, request: str) -> Step:
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         services = _list_installed_services(stage, cluster, host, facts)
+        # This command runs once for each `request`, and its `notify` then restarts the service.
         restart_trigger = Command(
             name=f"restart of {component.service}",
             check=f'[ "$(cat {marker_path} 2>/dev/null)" = {sh(request)} ]',
