@@ -37,21 +37,21 @@ def execute(run: Run, command: str, on_line: OnLine) -> dict[str, ExecResult]:
     failed in the run's report. The audit log records the run. The function also returns after Ctrl-C, and marks the
     report as interrupted.
     """
-    outcomes = {host.name: ExecResult(host=host.name) for host in run.hosts}
+    results = {host.name: ExecResult(host=host.name) for host in run.hosts}
     error: BaseException | None = None
 
     def work(host: Host) -> None:
-        outcome = outcomes[host.name]
+        result = results[host.name]
 
         def take(line: str) -> None:
             masked = run.mask(line)
-            outcome.lines.append(masked)
+            result.lines.append(masked)
             on_line(host.name, masked)
 
         connection, timeout = run.connection(host), run.options.host_timeout
-        outcome.status = run_command(connection, host.name, command, take, joined=True, timeout=timeout).status
-        if outcome.status:
-            raise TransportError(EXIT_STATUS, f"exited with status {outcome.status}", host=host.name)
+        result.status = run_command(connection, host.name, command, take, joined=True, timeout=timeout).status
+        if result.status:
+            raise TransportError(EXIT_STATUS, f"exited with status {result.status}", host=host.name)
 
     audit.record_begin(run.cluster, run.report, run.mask)
     started = time.monotonic()
@@ -65,4 +65,4 @@ def execute(run: Run, command: str, on_line: OnLine) -> dict[str, ExecResult]:
     finally:
         run.report.seconds = time.monotonic() - started
         audit.record_end(run.cluster, run.report, run.mask, error)
-    return outcomes
+    return results

@@ -149,7 +149,8 @@ class FinishDeparture(Operation[Update, Outcome]):
     """Allow an inventory in which only a single server is left."""
 
     def plan(self, context: ClusterReader) -> Update:
-        return Update(**plan_steps(context, workflow.steps_for(context.limit), "Make these changes?").fields())
+        plan = plan_steps(context, workflow.steps_for(context.limit), "Make these changes?")
+        return Update(**plan.fields())
 
     def preview(self, plan: Update, context: ClusterReader) -> Update:
         plan = super().preview(plan, context)
@@ -184,19 +185,20 @@ def plan_departure(
     if force:
         text = edit.with_lost_host(path, text, require_ip_address(host))
 
-    after = context.with_inventory(text)
+    remaining_context = context.with_inventory(text)
     plan = Departure(
         question=f"Remove {host.name}?",
-        changes=[PlannedRun(after, workflow.steps_for(after.limit))],
+        changes=[PlannedRun(remaining_context, workflow.steps_for(remaining_context.limit))],
         host=host,
         force=force,
         inventory=text,
-        zookeeper_members=[member.name for member in after.cluster.with_role(Role.ZOOKEEPER)],
+        zookeeper_members=[member.name for member in remaining_context.cluster.with_role(Role.ZOOKEEPER)],
     )
 
     # Make a dry run of the cleanup of the leaving host, and plan the move of its tasks.
     if not force:
-        leaving_context = context.on(host).accepting("zookeeper-members")  # it will have left the ensemble by then
+        # Skip the safety check of ZooKeeper's members, because the host will have left the ensemble by then.
+        leaving_context = context.on(host).accepting("zookeeper-members")
         steps = reset.build_steps(leaving_context.limit, data=True, keep_access=frozenset())
         report = leaving_context.dry_run_steps(steps, revert=True)
         raise_if_failed(report, f"if {host.name} is permanently lost, add --force")
@@ -214,9 +216,11 @@ def plan_departure(
         plan = replace(plan, volumes=volumes, moves_volumes=True)
 
     # Find out what will change on the hosts that stay.
-    remaining_dry_run = dry_run_inventory(after)
+    remaining_dry_run = dry_run_inventory(remaining_context)
     return replace(
-        plan, upgrade=plan_implicit_upgrade(after, remaining_dry_run), dry_runs=[*plan.dry_runs, remaining_dry_run]
+        plan,
+        upgrade=plan_implicit_upgrade(remaining_context, remaining_dry_run),
+        dry_runs=[*plan.dry_runs, remaining_dry_run],
     )
 
 
@@ -250,14 +254,14 @@ def _add_agent_to_plan(plan: Departure, context: ClusterReader, successor: str) 
     with context.open_run() as run:
         run.gather()
     raise_if_failed(run.report, AGAIN)
-    agent = run.facts[plan.host.name].mesos
+    mesos_facts = run.facts[plan.host.name].mesos
     plan = replace(plan, holdings=list_workloads_at_risk(context))
 
     try:
         with context.apis() as apis:
             is_registered = apis.master().find(plan.host) is not None
     except MesosctlError:
-        if agent.tasks:
+        if mesos_facts.tasks:
             # The tasks could be moved once a master responds, so do not give them up.
             raise
         return plan
@@ -285,19 +289,19 @@ def remove_host(context: ClusterWriter, plan: Departure, timeout: float, meter: 
 def abandon_lost_host(context: ClusterWriter, plan: Departure) -> None:
     """Remove a lost host without contacting it: give up its volumes and its agent, and reconfigure the other hosts."""
     host = plan.host
-    names = volume_moves.list_agent_hostnames(context.cluster, host)
+    agent_hostnames = volume_moves.list_agent_hostnames(context.cluster, host)
     try:
-        volume_moves.give_up_volumes(context, host, names)
+        volume_moves.give_up_volumes(context, host, agent_hostnames)
         has_given_up = True
     # The only Marathon may have run on the lost host. Try again when the other hosts have been reconfigured.
     except MesosctlError:
         has_given_up = False
 
     mark_gone(context, host)
-    after = write_inventory(context, host.name, plan.inventory)
-    update_other_hosts(after, host.name)
+    remaining_context = write_inventory(context, host.name, plan.inventory)
+    update_other_hosts(remaining_context, host.name)
     if not has_given_up:
-        give_up_or_warn(after, host, names)
+        give_up_or_warn(remaining_context, host, agent_hostnames)
 
 
 def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter: Meter) -> None:
@@ -322,11 +326,11 @@ def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter:
     # Stop rather than give up more volumes than the operator has confirmed.
     if plan.moves_volumes:
         volume_moves.plan_giving_up(context, host).check_against(plan.volumes, host.name, "run this again")
-    names = volume_moves.list_agent_hostnames(context.cluster, host)
+    agent_hostnames = volume_moves.list_agent_hostnames(context.cluster, host)
     if plan.volumes.is_known:
-        volume_moves.give_up_volumes(context, host, names)
+        volume_moves.give_up_volumes(context, host, agent_hostnames)
     else:
-        give_up_or_warn(context, host, names)
+        give_up_or_warn(context, host, agent_hostnames)
 
 
 def give_up_or_warn(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
@@ -358,14 +362,16 @@ def _clean_up_host(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume
 
     The operator's SSH key stays if nobody could log in without it.
     """
-    without_other_login = find_locked_out_hosts(context)
-    steps = reset.build_steps(context.limit, data=True, keep_access=without_other_login)
+    hosts_needing_key = find_locked_out_hosts(context)
+    steps = reset.build_steps(context.limit, data=True, keep_access=hosts_needing_key)
     if kept:
-        # Steps are undone from last to first, so this one runs when the agent has stopped, just before the deletion.
-        steps.insert([step.stage for step in steps].index(reset.DATA) + 1, kept_volumes.build_step(kept))
+        # Steps are undone from last to first. So the step that saves the kept volumes runs when the agent has stopped,
+        # just before the step that deletes the data.
+        deletion_index = [step.stage for step in steps].index(reset.DATA)
+        steps.insert(deletion_index + 1, kept_volumes.build_step(kept))
     raise_if_failed(context.apply_steps(steps, revert=True, release_locks=True), AGAIN)
 
-    if without_other_login:
+    if hosts_needing_key:
         context.events.warn(
             f"warning: {host.name}: {reset.KEY_KEPT}. `keys revoke` no longer reaches this host: once you have another "
             f"way in, delete the lines with mesosctl-{context.cluster.name} from authorized_keys of all its accounts"

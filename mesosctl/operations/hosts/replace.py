@@ -68,16 +68,18 @@ class Replace(Operation[Succession, Outcome]):
         """Plan the joining of the new host and the departure of the old one."""
         old, force = self._removal.host, self._removal.force
         text = self._edit_inventory(context.cluster)
+        # `joined` is the context of the cluster as it will be with the new host.
         joined = context.with_inventory(text)
         new = joined.cluster.host(self._new.name)
 
         # The new host can be contacted now only if its SSH host key is trusted already.
         host_keys = _scan_unknown_keys(joined.cluster, new)
         if not host_keys:
+            # Gather the new host's facts, and complete its addresses from them.
             joined.survey_hosts([new, *self._select_resolving_servers(joined)])
             joined = joined.with_resolved_cluster()
-        joining = remove.dry_run_inventory(joined)
-        upgrade = remove.plan_implicit_upgrade(joined, joining)
+        joining_dry_run = remove.dry_run_inventory(joined)
+        upgrade = remove.plan_implicit_upgrade(joined, joining_dry_run)
 
         if force:
             members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
@@ -87,7 +89,9 @@ class Replace(Operation[Succession, Outcome]):
             )
         else:
             departure = self._plan_departure(context, new, text)
-        departure = replace(departure, upgrade=departure.upgrade or upgrade, dry_runs=[joining, *departure.dry_runs])
+        departure = replace(
+            departure, upgrade=departure.upgrade or upgrade, dry_runs=[joining_dry_run, *departure.dry_runs]
+        )
 
         question = f"Replace {old.name} by {new.name}?"
         changes = [PlannedRun(joined, workflow.steps_for(joined.limit)), *departure.changes]
@@ -96,12 +100,15 @@ class Replace(Operation[Succession, Outcome]):
         )
 
     def impact(self, plan: Succession, context: ClusterReader) -> Impact:
-        joined, departure = context.with_inventory(plan.inventory).cluster, plan.departure
+        joined = context.with_inventory(plan.inventory).cluster
+        departure = plan.departure
         return Impact(applies=joined, leaving=[departure.host.name], interrupted=departure.interrupted)
 
     def apply(self, plan: Succession, context: ClusterWriter) -> Outcome:
         """Trust and check the new host, set it up, and remove the old one."""
-        old, joined = plan.departure.host, context.with_inventory(plan.inventory)
+        old = plan.departure.host
+        joined = context.with_inventory(plan.inventory)
+        # From now on, trust the new host's SSH host keys.
         store(joined.cluster, plan.host_keys)
 
         # A host can be contacted only once its key is trusted. So if the key was unknown, the safety checks have not
@@ -119,7 +126,8 @@ class Replace(Operation[Succession, Outcome]):
         raise_if_failed(joined.apply_steps(workflow.steps_for(joined.limit)), remove.AGAIN)
 
         # Plan the departure again, now that the new host has joined. It must not lose more than the operator confirmed.
-        departure, fix = self._plan_departure(joined, plan.new), f"see the new plan: mesosctl remove {old.name}"
+        departure = self._plan_departure(joined, plan.new)
+        fix = f"see the new plan: mesosctl remove {old.name}"
         if departure.moves and plan.departure.moves:
             departure.moves.check_against(plan.departure.moves, old.name, fix)
         if departure.moves_volumes:
@@ -140,7 +148,8 @@ class Replace(Operation[Succession, Outcome]):
         return [host for host in joined.cluster.hosts if host.is_server and host.name in joined.facts]
 
     def _plan_departure(self, context: ClusterReader, new: Host, inventory: bytes | None = None) -> remove.Departure:
-        old, delete_volumes = context.cluster.host(self._removal.host.name), self._removal.delete_volumes
+        old = context.cluster.host(self._removal.host.name)
+        delete_volumes = self._removal.delete_volumes
         return remove.plan_departure(
             context, old, delete_volumes=delete_volumes, inventory=inventory, successor=new.name
         )
@@ -163,8 +172,8 @@ class Replace(Operation[Succession, Outcome]):
                 user=None if new.user == default_ssh.user else new.user,
                 port=None if new.port == default_ssh.port else new.port,
             )
-        # The operator or an interrupted run has added the new host already.
         elif force:
+            # The operator or an interrupted run has added the new host already, so only the old one must be deleted.
             text = edit.without_host(cluster.path, old.name, text)
 
         return edit.with_lost_host(cluster.path, text, remove.require_ip_address(old)) if force else text
@@ -176,8 +185,10 @@ def _parse_new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool)
     Its name and address must not be in the inventory yet, unless it was put there for this replacement: by an
     interrupted run, or by the operator. `was_swapped` means that the inventory file no longer lists the `old` host.
     """
+    # An inventory either lists its hosts' addresses by role (`has_lists`), or gives each host a name and settings.
     [target] = parse_given_hosts([text], are_named_after_address=cluster.origins.has_lists)
-    if (target.user, target.port) != (Ssh().user, Ssh().port) and not cluster.origins.has_lists:
+    has_custom_login = (target.user, target.port) != (Ssh().user, Ssh().port)
+    if has_custom_login and not cluster.origins.has_lists:
         raise UsageError(
             "the new host uses the SSH login of the old one",
             fix=f"specify only NAME=ADDRESS; or add the host to the inventory, bootstrap, and then remove {old}",
@@ -194,13 +205,11 @@ def _parse_new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool)
         same_destination = {name for name, port in ports_at_address.items() if port == target.port}
     else:
         same_destination = {host.name for host in cluster.hosts if target.address in (host.entry, host.address)}
-    conflicting = same_destination | ({target.name} & destinations.keys())
-    was_added = (
-        conflicting == same_destination == {target.name}
-        and target.name != old
-        and (was_swapped or remove.get_departure_marker(cluster, old).exists())
-    )
-    if conflicting and not was_added:
+    is_name_taken = target.name in destinations
+    # The inventory has exactly this host, with the same name and the same destination.
+    is_listed = same_destination == {target.name}
+    was_added = is_listed and target.name != old and (was_swapped or remove.get_departure_marker(cluster, old).exists())
+    if (same_destination or is_name_taken) and not was_added:
         fix = f"specify a new host; to remove the old one without a replacement: mesosctl remove {old}"
         raise UsageError(f"{target.name} or its address is already in the inventory", fix=fix)
     return target
@@ -211,29 +220,29 @@ def _scan_unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
 
     Raises MesosctlError if the host does not answer, or if its key differs from the known one.
     """
-    findings = scan(cluster, [host])
-    for finding in findings:
-        if finding.problem:
-            raise finding.problem
-        if finding.state is State.CHANGED:
-            raise _make_changed_key_error(cluster, finding)
-    return [finding for finding in findings if finding.state is State.UNKNOWN]
+    results = scan(cluster, [host])
+    for result in results:
+        if result.problem:
+            raise result.problem
+        if result.state is State.CHANGED:
+            raise _make_changed_key_error(cluster, result)
+    return [result for result in results if result.state is State.UNKNOWN]
 
 
-def _make_changed_key_error(cluster: Cluster, finding: HostKeyScan) -> MesosctlError:
+def _make_changed_key_error(cluster: Cluster, result: HostKeyScan) -> MesosctlError:
     """Return the error for a new host whose SSH host key differs from the known one.
 
     It does not suggest `hosts trust --replace`, which would not help because the inventory does not have the host yet.
     """
-    assert finding.key
-    what = f"its SSH host key has changed, or is revoked: it presents {finding.key.fingerprint}"
+    assert result.key
+    what = f"its SSH host key has changed, or is revoked: it presents {result.key.fingerprint}"
     # A key is "pinned" if the inventory itself sets it.
-    if finding.pinned or not finding.stored:
-        return MesosctlError(what, where=finding.host, fix=f"check that key, and host_keys in {cluster.path.name}")
-    known = finding.stored[0]
-    forget = shlex.join(["ssh-keygen", "-R", known_name(finding.address, finding.port), "-f", known.file])
+    if result.pinned or not result.stored:
+        return MesosctlError(what, where=result.host, fix=f"check that key, and host_keys in {cluster.path.name}")
+    known = result.stored[0]
+    forget_command = shlex.join(["ssh-keygen", "-R", known_name(result.address, result.port), "-f", known.file])
     return MesosctlError(
-        f"its SSH host key has changed: it presents {finding.key.fingerprint}, but {known.source} has another",
-        where=finding.host,
-        fix=f"if the host was reinstalled, compare that fingerprint and forget the old key: {forget}",
+        f"its SSH host key has changed: it presents {result.key.fingerprint}, but {known.source} has another",
+        where=result.host,
+        fix=f"if the host was reinstalled, compare that fingerprint and forget the old key: {forget_command}",
     )

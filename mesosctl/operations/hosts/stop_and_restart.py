@@ -34,8 +34,10 @@ class StopCluster(Operation[StopPlan, Outcome]):
     def plan(self, context: ClusterReader) -> StopPlan:
         cluster, hosts = context.cluster, context.limit.hosts
         deadlines = while_stopped.describe_deadlines(cluster, hosts, context.facts)
-        tasks = "Tasks will end unless they are back in time." if deadlines else "Tasks will keep running."
-        plan = plan_steps(context, services.make_stop_steps(), f"Stop these services of {cluster.name}? {tasks}")
+        effect_on_tasks = "Tasks will end unless they are back in time." if deadlines else "Tasks will keep running."
+        plan = plan_steps(
+            context, services.make_stop_steps(), f"Stop these services of {cluster.name}? {effect_on_tasks}"
+        )
         return StopPlan(
             **plan.fields(), outages=list(while_stopped.describe_outages(cluster, hosts)), deadlines=deadlines
         )
@@ -53,8 +55,9 @@ def make_restart_operation(component: Component, selected: Sequence[Host]) -> St
     hosts = [host.name for host in selected if host.has(component.role)]
     if not hosts:
         raise UsageError(f"no selected host runs {component.service}")
+    restart_id = secrets.token_hex(4)
     return StepsOperation(
         action=f"restart {component.service}",
-        steps=[services.make_restart_step(component, secrets.token_hex(4))],
+        steps=[services.make_restart_step(component, restart_id)],
         question=f"Restart {component.service} on {host_list(hosts, 60)}?",
     )

@@ -43,8 +43,9 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     """
 
     action = "unlock"
+    # Work even if this machine lacks the cluster's current certificates and passwords (its "vault"), and skip the
+    # safety checks for that. The machine that left the locks may have been the only one with them.
     works_without_vault = True
-    # The machine that left the locks may have been the only one with the current secrets and inventory.
     accepts = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
@@ -57,6 +58,7 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
         Raises RefusedError if a run that holds one is still alive on this machine, or has a program running on a host.
         """
         with context.open_run() as run:
+            # If the host is locked, this script reports the holder under the key `held_by`.
             answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
         texts = {host.name: answers[host.name].first("held_by") for host in run.alive}
         holders = {name: Holder.parse(text) for name, text in texts.items() if text}

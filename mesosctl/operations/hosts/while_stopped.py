@@ -24,11 +24,11 @@ USUAL_FAILOVER_SECONDS = 7 * 24 * 3600.0
 
 def describe_outages(cluster: Cluster, stopping: Sequence[Host]) -> Iterator[str]:
     """Yield a message for each thing that clients and apps lose as soon as the services stop."""
-    if ingress := _list_names_with_role(stopping, Role.INGRESS):
-        yield f"The ingress on {host_list(ingress, 60)} will stop serving the URLs and service ports of apps."
-    if names := _list_names_with_role(stopping, Role.NAMES):
+    if ingress_hosts := _list_names_with_role(stopping, Role.INGRESS):
+        yield f"The ingress on {host_list(ingress_hosts, 60)} will stop serving the URLs and service ports of apps."
+    if dns_hosts := _list_names_with_role(stopping, Role.NAMES):
         yield (
-            f"App names and VIPs will stop working on {host_list(names, 60)}. "
+            f"App names and VIPs will stop working on {host_list(dns_hosts, 60)}. "
             "Tasks there will lose the databases and other apps that they reach that way."
         )
 
@@ -62,13 +62,15 @@ def _describe_agent_deadlines(cluster: Cluster, stopping: Sequence[Host], facts:
     if agents and "disable_checkpoint" in cluster.marathon.flags:
         yield "Marathon's tasks will end with their agents, because marathon.flags has disable_checkpoint."
 
-    hosts_of_tasks: dict[float, list[str]] = defaultdict(list)
+    # For each timeout, the host of each task that has it. So a host appears once for each of its tasks.
+    hosts_by_timeout: dict[float, list[str]] = defaultdict(list)
     for name in agents:
         mesos = facts[name].mesos
         for task in mesos.tasks:
-            hosts_of_tasks[mesos.recovery_timeouts.get(task, _estimate_recovery_timeout(facts[name]))].append(name)
+            timeout = mesos.recovery_timeouts.get(task, _estimate_recovery_timeout(facts[name]))
+            hosts_by_timeout[timeout].append(name)
 
-    for seconds, hosts in sorted(hosts_of_tasks.items()):
+    for seconds, hosts in sorted(hosts_by_timeout.items()):
         if seconds < FOREVER_SECONDS:
             tasks = f"{plural(len(hosts), 'task')} on {host_list(list(dict.fromkeys(hosts)), 60)}"
             duration = format_duration(seconds)

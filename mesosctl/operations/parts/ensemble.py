@@ -84,9 +84,10 @@ def change_tls(run: ApplyingRun, cluster: Cluster, phases: Sequence[TlsPhase], m
             result = Result(resource="ZooKeeper ensemble", status=Status.PENDING, message=f"restarts {RESTARTS[phase]}")
             for name in names:
                 run.stage_report(cluster.host(name), STAGE).results.append(result)
-        elif not _Reconfiguration(run, f"TLS {phase.name.lower()}", mode).configure_servers(
-            tls.with_phase(cluster, phase), names
-        ):
+            continue
+
+        reconfiguration = _Reconfiguration(run, f"TLS {phase.name.lower()}", mode)
+        if not reconfiguration.configure_servers(tls.with_phase(cluster, phase), names):
             for host in run.alive:
                 run.report.hosts[host.name].notes.append(
                     "the run stopped while ZooKeeper's TLS was being changed: fix what failed, then run this again"
@@ -122,16 +123,14 @@ class _Reconfiguration:
         """
         live_hosts = {name: cluster.host(name) for name in names if self._run.is_alive(name)}
         facts = self._run.facts
-        self._apply_stage(
-            cluster,
-            {
-                name: [
-                    *configuration.resources(cluster, host, facts[name]),
-                    *service.resources(cluster, host, facts[name]),
-                ]
-                for name, host in live_hosts.items()
-            },
-        )
+        resources = {
+            name: [
+                *configuration.resources(cluster, host, facts[name]),
+                *service.resources(cluster, host, facts[name]),
+            ]
+            for name, host in live_hosts.items()
+        }
+        self._apply_stage(cluster, resources)
 
         # Check membership only once all servers have the new list. The first of two servers has no quorum without the
         # second, and a new server has no vote until the others know it.
@@ -185,23 +184,24 @@ class _MembershipChange(_Reconfiguration):
             # while one of them restarts.
             return self.configure_servers(after, [host]) and self.configure_servers(after, _list_members(after))
 
-        stay = [name for name in members if name != host]
+        staying = [name for name in members if name != host]
         # A lost server can neither hand over nor be stopped. The others only drop it from their lists.
         if not self._run.is_alive(host):
-            return self.configure_servers(after, stay)
+            return self.configure_servers(after, staying)
 
-        if len(stay) == 2:
+        if len(staying) == 2:
             # Stop the leaving server first. A server whose list has two members cannot follow a leader whose list has
-            # three. It would miss what is written meanwhile, and the other remaining server could not serve without it.
-            return self._retire_server(host) and self.configure_servers(after, stay)
+            # three. So the first server to be restarted would miss what is written meanwhile, and the second could not
+            # serve without the first.
+            return self._retire_server(host) and self.configure_servers(after, staying)
 
         # A restarted server would not follow a leader that its new list lacks, and would stay out of the quorum.
-        if len(stay) > 1 and self._run.facts[host].zookeeper.mode == "leader":
+        if len(staying) > 1 and self._run.facts[host].zookeeper.mode == "leader":
             server = service.resources(before, before.host(host), self._run.facts[host])
             self._apply_stage(before, {host: [_make_handover_command(), *server]})
         # The leaving server is stopped last, because servers with the old list may need its vote while another one
         # restarts.
-        return self.configure_servers(after, stay) and self._retire_server(host)
+        return self.configure_servers(after, staying) and self._retire_server(host)
 
     def _have_quorum(self, members: Sequence[str]) -> bool:
         serving = [name for name in members if name in self._run.facts and self._run.facts[name].zookeeper.serves]
@@ -235,6 +235,7 @@ def _make_handover_command() -> Command:
 
 def _make_membership_check(cluster: Cluster) -> Command:
     """Return a resource that waits until the server is a member of the quorum."""
+    # ZooKeeper's `srvr` command prints a mode, such as leader or follower, only while the server is in a quorum.
     check = f"{service.build_srvr_command(cluster)} | grep -q '^Mode: '"
     wait = f"for _ in $(seq {service.READY_TIMEOUT}); do ! {{ {check}; }} || exit 0; sleep 1; done"
     return Command(name="member of the ensemble", check=check, apply=f"{wait}; exit 1")

@@ -72,17 +72,21 @@ def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: 
     would be created.
     """
     keys = cluster.keys
-    # Another control machine has been here first, so only take over the nodes' key from the masters.
+    # Another control machine has set the hosts up, so only take over the nodes' key from the masters.
     if not keys.operator_public and any(host.ssh.operator_keys for host in facts.values()):
+        # Without a placeholder, `merge_keys_from_hosts` would give this machine no nodes' key.
         keys = replace(keys, node_public=keys.node_public or TO_BE_MADE.node_public)
         keys = merge_keys_from_hosts(replace(cluster, keys=keys), facts, store=store)
-        return keys if keys.node_private else replace(keys, node_public="", leaves_node_key=True)
+        if keys.node_private:
+            return keys
+        # No master has supplied the key, so each host keeps the one that it has.
+        return replace(keys, node_public="", leaves_node_key=True)
 
     if store:
         keys = ensure_keys(cluster)
-    return merge_keys_from_hosts(
-        replace(cluster, keys=keys if keys.operator_public else TO_BE_MADE), facts, store=store
-    )
+    if not keys.operator_public:
+        keys = TO_BE_MADE
+    return merge_keys_from_hosts(replace(cluster, keys=keys), facts, store=store)
 
 
 def needs_own_key(cluster: Cluster) -> bool:
@@ -135,10 +139,14 @@ def stage_rotation(cluster: Cluster) -> Keys:
         for path in (state.operator_key, state.node_key):
             _ensure_key_pair(path, cluster.name)
             _ensure_key_pair(_successor_path(path), cluster.name)
+
+        def read_both_generations(path: Path) -> str:
+            return f"{_read_public_half(path)}\n{_read_public_half(_successor_path(path))}"
+
         return replace(
             _load_keys(state),
-            operator_public=f"{_read_public_half(state.operator_key)}\n{_read_public_half(_successor_path(state.operator_key))}",
-            node_public=f"{_read_public_half(state.node_key)}\n{_read_public_half(_successor_path(state.node_key))}",
+            operator_public=read_both_generations(state.operator_key),
+            node_public=read_both_generations(state.node_key),
         )
 
 
@@ -171,8 +179,8 @@ def merge_keys_from_hosts(cluster: Cluster, facts: Mapping[str, Facts], *, store
     counts: Counter[str] = Counter()
     for host_facts in facts.values():
         # A master reports its key only if that differs from this machine's.
-        is_own = host_facts.ssh.has_node_key and host_facts.ssh.node_key is None
-        if is_own and extract_key(keys.node_public) not in replaced:
+        has_our_key = host_facts.ssh.has_node_key and host_facts.ssh.node_key is None
+        if has_our_key and extract_key(keys.node_public) not in replaced:
             return keys
         private = host_facts.ssh.node_key.reveal() if host_facts.ssh.node_key else ""
         public = _derive_public_key(private, cluster.name)
@@ -196,7 +204,8 @@ def merge_keys_from_hosts(cluster: Cluster, facts: Mapping[str, Facts], *, store
 
 def mark_all_replaced(cluster: Cluster) -> Keys:
     """Return `Keys` in which no key is in use, and both the present and the staged keys count as replaced."""
-    keys, state = read_keys(cluster), ClusterState(cluster.state_dir)
+    keys = read_keys(cluster)
+    state = ClusterState(cluster.state_dir)
     staged = [_read_public_half(_successor_path(path)) for path in (state.operator_key, state.node_key)]
     return Keys(replaced="\n".join(filter(None, (keys.replaced, keys.operator_public, keys.node_public, *staged))))
 
@@ -235,9 +244,10 @@ def is_node_key(cluster: Cluster, facts: Mapping[str, Facts], line: str) -> bool
     """Whether the masters or this machine use the public key in `line` as the nodes' key, and it is not revoked."""
     on_masters = (host.ssh.node_key.reveal() for host in facts.values() if host.ssh.node_key)
     in_use = {cluster.keys.node_public, *(_derive_public_key(private, cluster.name) for private in on_masters)}
-    return extract_key(line) in map(extract_key, in_use) and extract_key(line) not in map(
-        extract_key, list_revoked_keys(cluster).splitlines()
-    )
+    key = extract_key(line)
+    if key not in map(extract_key, in_use):
+        return False
+    return key not in map(extract_key, list_revoked_keys(cluster).splitlines())
 
 
 def discard_staged_keys(cluster: Cluster) -> None:
@@ -262,9 +272,17 @@ def _find_colleague_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[
     A key that only some servers have is left out, because a server that was down may still have one that is no longer
     wanted.
     """
-    logins = ((facts[host.name].ssh, host.ssh.user) for host in servers(cluster) if host.name in facts)
-    accepted = [lines for ssh, user in logins if (lines := ssh.operator_keys.get(ssh.login or user))]
-    return tuple(line for line in accepted[0] if all(line in lines for lines in accepted)) if accepted else ()
+    keys_of_servers: list[tuple[str, ...]] = []
+    for host in servers(cluster):
+        if host.name not in facts:
+            continue
+        ssh = facts[host.name].ssh
+        if lines := ssh.operator_keys.get(ssh.login or host.ssh.user):
+            keys_of_servers.append(lines)
+
+    if not keys_of_servers:
+        return ()
+    return tuple(line for line in keys_of_servers[0] if all(line in lines for lines in keys_of_servers))
 
 
 def _adopt_successor(path: Path, cluster: str) -> None:
@@ -294,7 +312,8 @@ def _ensure_key_pair(path: Path, cluster: str) -> None:
         ) from None
 
     line = f"{_format_public_key(key, cluster)}\n"
-    if path.name.startswith(ClusterState(path.parent).operator_key.name):
+    is_operator_key = path.name.startswith(ClusterState(path.parent).operator_key.name)
+    if is_operator_key:
         # Hosts have the keys of several operators, so the comment tells whose key this is.
         line = f"{line.strip()} {lock.owner()}\n"
     if not _public_path(path).exists() or _public_path(path).read_text(encoding="utf-8") != line:

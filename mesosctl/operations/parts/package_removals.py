@@ -60,6 +60,8 @@ def predict_side_effects(host: Host, packages: Sequence[Packages], execute: Exec
     if not packages:
         return PackageFacts()
     names = dict.fromkeys(name for item in packages for name in item.names)
+
+    # The script prints its results with the shell function in `TELL`. The nonce tells them from other output.
     nonce = secrets.token_hex(8)
     answer = PrintedValues(nonce)
     body = render_script(

@@ -49,8 +49,8 @@ def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
     results: list[Result] = []
 
     def look(host: Host) -> None:
-        known = principal.build_forget_command(cluster, host, run.facts[host.name])
-        results.extend(run.dry_run(host, [known]).results.values())
+        forget_command = principal.build_forget_command(cluster, host, run.facts[host.name])
+        results.extend(run.dry_run(host, [forget_command]).results.values())
 
     run.on_hosts(STAGE, [host for host in run.alive if host.has(Role.MASTER)], look, shown=False)
     return any(result.status is Status.PENDING for result in results)
@@ -87,33 +87,30 @@ def change_principal(run: ApplyingRun, cluster: Cluster) -> None:
         return list(services.make_starting_step(tasks.get_stage(stage)).resources(cluster, host, run.facts[host.name]))
 
     # Stop the Marathons and the agents, and make the leading master forget the old principal.
-    _apply_resources(
-        run,
-        {
-            host.name: [*_resources_to_stop_marathon(run, cluster, host), *_resources_to_stop_agent(run, cluster, host)]
-            for host in run.alive
-        },
-    )
-    masters = [host for host in run.alive if host.has(Role.MASTER)]
-    _apply_resources(
-        run,
-        {
-            host.name: [
-                principal.build_forget_command(cluster, host, run.facts[host.name]),
-                *resources_to_start(MASTER.stage, host),
-            ]
-            for host in masters
-        },
-    )
+    stops = {
+        host.name: [*_resources_to_stop_marathon(run, cluster, host), *_resources_to_stop_agent(run, cluster, host)]
+        for host in run.alive
+    }
+    _apply_resources(run, stops)
 
-    # The agents may return only when Marathon has registered.
-    _apply_resources(
-        run, {host.name: resources_to_start(MARATHON.stage, host) for host in run.alive if host.has(Role.MARATHON)}
-    )
+    masters = [host for host in run.alive if host.has(Role.MASTER)]
+    master_restarts = {
+        host.name: [
+            principal.build_forget_command(cluster, host, run.facts[host.name]),
+            *resources_to_start(MASTER.stage, host),
+        ]
+        for host in masters
+    }
+    _apply_resources(run, master_restarts)
+
+    # Start the Marathons, and wait until one has registered with its new principal.
+    marathons = [host for host in run.alive if host.has(Role.MARATHON)]
+    _apply_resources(run, {host.name: resources_to_start(MARATHON.stage, host) for host in marathons})
     _apply_resources(run, {host.name: [principal.build_registration_wait(cluster, host)] for host in masters})
-    _apply_resources(
-        run, {host.name: [_BACK, *resources_to_start(AGENT.stage, host)] for host in run.alive if host.has(Role.AGENT)}
-    )
+
+    # Only now may the agents return.
+    agents = [host for host in run.alive if host.has(Role.AGENT)]
+    _apply_resources(run, {host.name: [_BACK, *resources_to_start(AGENT.stage, host)] for host in agents})
 
 
 def _is_involved(host: Host) -> bool:

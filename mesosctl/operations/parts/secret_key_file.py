@@ -38,7 +38,9 @@ def store_secret_keys(state: ClusterState, keys: SecretKeys, *, create: bool = F
     With `create`, a first key is generated if there is none.
     """
     stored = read_secret_keys(state)
-    if set(keys) <= set(stored) and (stored or not create):
+    has_all_keys = set(keys) <= set(stored)
+    needs_first_key = create and not stored
+    if has_all_keys and not needs_first_key:
         return stored
 
     with lock_state_folder(state):
@@ -62,11 +64,15 @@ def add_secret_keys(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool
     servers = (
         host_facts for name, host_facts in facts.items() if cluster.has_host(name) and cluster.host(name).is_server
     )
-    state, keys = ClusterState(cluster.state_dir), merge_keys(*(host_facts.mesos.secret_keys for host_facts in servers))
+    keys = merge_keys(*(host_facts.mesos.secret_keys for host_facts in servers))
+
+    state = ClusterState(cluster.state_dir)
     if store:
         keys = store_secret_keys(state, keys, create=create)
     else:
-        keys = merge_keys(read_secret_keys(state), keys) or ((_generate_key(),) if create else ())
+        keys = merge_keys(read_secret_keys(state), keys)
+        if create and not keys:
+            keys = (_generate_key(),)
     return cluster if keys == cluster.secret_keys else replace(cluster, secret_keys=keys)
 
 

@@ -55,8 +55,10 @@ def _without_proxy_password(cluster: Cluster) -> Cluster:
 def _list_installed_services(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the stage's services that are installed on the host, each set to be started."""
     declared = outline_resources(stage, cluster, host, facts)
-    left_out = find_not_installed(declared, facts)
-    return [replace(item, start=True) for item in declared if isinstance(item, Service) and item.name not in left_out]
+    not_installed = find_not_installed(declared, facts)
+    return [
+        replace(item, start=True) for item in declared if isinstance(item, Service) and item.name not in not_installed
+    ]
 
 
 def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
@@ -65,12 +67,16 @@ def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
     Such a service is not enabled yet, and `bootstrap` still has work to do for it: either it has to write the service's
     unit, or it has to take the service over from an installation that mesosctl did not make.
     """
+    # `ownership.paths` has the files that mesosctl has already written on this host.
     unwritten = {item.path for item in declared if isinstance(item, File)} - facts.ownership.paths
+
+    # "Strangers" are services that use a declared port, but were not started by mesosctl.
     foreign = facts.mesos.strangers.keys() - facts.mesos.installed
     if facts.zookeeper.config != "absent" and not facts.zookeeper.ours:
         foreign.add("zookeeper")
-    new = (item.name for item in declared if isinstance(item, Service) and item.name not in facts.enabled)
-    return [name for name in new if name in foreign or unwritten.intersection(unit_paths(name))]
+
+    not_enabled = (item.name for item in declared if isinstance(item, Service) and item.name not in facts.enabled)
+    return [name for name in not_enabled if name in foreign or unwritten.intersection(unit_paths(name))]
 
 
 def make_restart_step(component: Component, request: str) -> Step:
@@ -109,11 +115,11 @@ def make_stop_step(component: Component) -> Step:
         if facts.init == "systemd":
             # A service that waits for its next start after a failure is not "active", but would run again.
             state = f"systemctl show -p ActiveState --value {sh(f'{component.service}.service')}"
-            runs = f"case $({state}) in inactive | failed) false ;; esac"
+            running_check = f"case $({state}) in inactive | failed) false ;; esac"
             stop = f"systemctl stop {sh(f'{component.service}.service')}"
         else:
             script = sh(f"/etc/init.d/{component.service}")
-            runs, stop = f"[ -x {script} ] && {script} status", f"{script} stop"
-        return [Command(name=f"shutdown of {component.service}", check=f"! {{ {runs}; }}", apply=stop)]
+            running_check, stop = f"[ -x {script} ] && {script} status", f"{script} stop"
+        return [Command(name=f"shutdown of {component.service}", check=f"! {{ {running_check}; }}", apply=stop)]
 
     return Step(tasks.Stage(component.service, f"Stopping {component.title}", ()), resources)
