@@ -6,6 +6,8 @@ Each "entry" of the trash has a small record, and its data stays on the disk whe
     DISK/volumes/trash/ID/              the data; DISK is the work directory, or the root of a PATH disk
     MOUNT/.trash-ID/                    the data, if the volume was a whole file system (a MOUNT disk)
 
+In the last case the data is "inside" the volume's own directory, and the record has the flag `inside`.
+
 Data is only renamed, never copied. The record is written before each step, so that a restarted agent can finish any
 step that a crash has interrupted. Earlier releases ignore these files.
 
@@ -48,7 +50,7 @@ _INSIDE_PREFIX = ".trash-"
 _RECEIVING_SECONDS = 7 * 86400.0
 """How long imported data may take to arrive.
 
-If the agent is configured to keep no trash, the data that an import replaces is also kept for this long.
+If the agent is configured to keep no trash, the data that an import replaces is still kept for this long.
 """
 
 
@@ -56,7 +58,9 @@ class EntryState(StrEnum):
     MOVING = "moving"
     """The volume is being destroyed. Some or all of its data is still in the volume's directory."""
     KEPT = "kept"
+    """The data is complete in the trash, and can be restored."""
     RESTORING = "restoring"
+    """The data is being moved back into a volume that is a whole file system, file by file."""
     PURGING = "purging"
     """The entry is being deleted, so its data may be incomplete."""
     RECEIVING = "receiving"
@@ -69,7 +73,9 @@ class TrashRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     volume: Resource = field(name="volume")
     trashed: float = field(name="trashed")
     expires: float = field(name="expires")
-    """When the entry is deleted. It is fixed when the volume is destroyed, so that changing the flag deletes nothing.
+    """When the entry is deleted.
+
+    This time is fixed when the volume is destroyed, so that a shorter `--volume_retention` deletes no existing entry.
     """
     inside: bool = field(name="inside", default=False)
     """The volume was a whole file system, so the data stays in a hidden folder inside the volume's directory."""
@@ -89,15 +95,18 @@ class Entry:
     path: Path
     """The directory of the data in the trash."""
     disk: Path
+    """The root of the disk that holds the data."""
     is_stuck: bool = False
-    """Its volume is destroyed, but the data could not be moved, and is still in `origin`."""
+    """Whether the volume is destroyed, but its data could not be moved and is still in `origin`."""
     _used: Amount | None = None
+    """The cached result of `measure_size`."""
 
     @property
     def inbox(self) -> Path:
         """The directory into which imported data is written.
 
-        The import may give it any owner and mode, so it is the parent directory that keeps other users out.
+        The import may give this directory any owner and mode, so its parent must keep other users out. That is the
+        folder `trash`. A MOUNT disk has no such folder, so there the inbox is one level below `path`.
         """
         return self.path / self.path.name if self.record.inside else self.path
 
@@ -146,7 +155,7 @@ class Trash:
         return self._now() - entry.record.trashed < YOUNG_TRASH_SECONDS
 
     def announce(self, volume: Resource, retention: float) -> Entry:
-        """Record that a volume is about to be destroyed. Its data stays in place until `move_in` is called."""
+        """Record that a volume is about to be destroyed. Its data stays in place until `move_to_trash` is called."""
         return self._add(volume, retention, EntryState.MOVING)
 
     def receive(self, volume: Resource) -> Entry:
@@ -190,7 +199,9 @@ class Trash:
         self.erase(entry)
 
     def move_in(self, entry: Entry) -> None:
-        """Move the data of an announced volume to the trash. If it is empty or has already expired, delete it."""
+        """Move the data of a destroyed volume to the trash. If there is none, or the entry has already expired, delete
+        it.
+        """
         if entry.record.expires <= self._now() or not (has_data(entry.origin) or has_data(entry.path)):
             self.purge(entry)
             return
@@ -207,7 +218,7 @@ class Trash:
     def claim(self, entry: Entry, prefix: str) -> None:
         """Let the next volume on the entry's disk whose id begins with `prefix` start with the entry's data.
 
-        Any other entry on that disk with the same claim loses it.
+        Any other entry on that disk loses its claim if it has the same prefix.
         """
         for other in self.list_entries(EntryState.KEPT):
             if other is not entry and (other.disk, other.record.claim) == (entry.disk, prefix):
@@ -236,7 +247,9 @@ class Trash:
         return max(claimed, key=lambda entry: len(entry.record.claim), default=None)
 
     def find_blocking_entry(self, volume: Resource) -> Entry | None:
-        """Return an entry whose data lies in the directory of a new volume but is not meant for it, or None."""
+        """Return an entry whose data lies in the directory of a new volume but is not meant for that volume, or
+        None.
+        """
         path, claimed = volume_path(self._work_dir, volume), self.find_claimed_entry(volume)
         return next(
             (entry for entry in self._list_entries_in_place() if entry.origin == path and entry is not claimed), None
@@ -245,8 +258,8 @@ class Trash:
     def list_occupied_disks(self) -> set[Path]:
         """Return the MOUNT disks that hold trash, and therefore should not be offered.
 
-        A disk whose entry has a claim is left out, because the volume that will get the data still has to be created
-        there.
+        A disk whose entry has a claim is left out. It must be offered, so that the volume that will get the data can be
+        created on it.
         """
         return {entry.disk for entry in self.list_disposable() if entry.record.inside and not entry.record.claim}
 
@@ -302,7 +315,7 @@ class Trash:
         self._change_state(entry, EntryState.PURGING)
 
     def erase(self, entry: Entry) -> None:
-        """Delete the data and the record of a condemned entry."""
+        """Delete the data and the record of an entry, after `mark_for_deletion`."""
         with self._erasing:
             delete_tree(entry.path)
             self._record_path(entry).unlink(missing_ok=True)

@@ -1,7 +1,8 @@
 """Walks, measures and deletes the directory trees that tasks have written, such as sandboxes and volumes.
 
-`os.walk` and `shutil.rmtree` are not safe there: they recurse, so a task can stop them with 1,000 nested directories.
-`walk_tree` has no limit on the depth or on the length of a path, follows no link, and enters no other mount.
+`os.walk` and `shutil.rmtree` are not safe for such trees. They recurse, so a task can make them fail with 1,000 nested
+directories. `walk_tree` has no limit on the depth or on the length of a path, follows no link, and enters no other
+mount.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ class _Level:
     name: str
     status: os.stat_result
     descriptor: int | None
-    """None while it is closed to save descriptors."""
+    """None while the directory is closed to save descriptors."""
     unvisited: list[str]
 
 
@@ -161,7 +162,8 @@ def _ascend(levels: list[_Level]) -> int:
 def _mount_of(level: _Level) -> str:
     """Return a value that identifies the mount that a directory is on.
 
-    This is the kernel's mount id. The device number is only a fallback, because a bind mount can have the same one.
+    This is the kernel's mount id. The device number is only a fallback, because a bind mount can have the same device
+    number as its surroundings.
     """
     with suppress(OSError), open(f"/proc/self/fdinfo/{level.descriptor}", encoding="ascii") as details:
         for line in details:

@@ -33,7 +33,7 @@ class _Stream:
     seen: set[bytes] = field(default_factory=set)
     """The uuids of all updates so far, for recognizing duplicates."""
     ended: bool = False
-    """Whether a terminal update came. Later updates are dropped."""
+    """Whether a terminal update has been added. Later updates are dropped."""
     retry_seconds: float = RETRY_FIRST_SECONDS
     timer: Timer | None = None
 
@@ -111,7 +111,7 @@ class StatusUpdates:
             self._send_again(stream)
 
     def repeat(self, framework_id: FrameworkID) -> None:
-        """Send a framework's updates again at once, as it may have a new scheduler."""
+        """Send a framework's pending updates again at once, because the framework may have a new scheduler."""
         for stream in self._streams.values():
             if stream.framework_id == framework_id:
                 self._send_again(stream)

@@ -1,7 +1,8 @@
 """Builds the JSON of an agent's `/state`, `/containers` and `/monitor/statistics`, and its metrics.
 
 These endpoints are older than Mesos' operator API, and their field names are those of Apache Mesos. The handlers in
-`endpoints.py` call these functions.
+`endpoints.py` call these functions. A "view" is such a piece of JSON. `Later(view, items)` is a list to whose items
+`view` is applied only while the response is being written.
 """
 
 from __future__ import annotations
@@ -37,8 +38,9 @@ def state_view(
 ) -> Json:
     """Return the JSON of `/state`: the agent's identity and resources, and its frameworks with their executors.
 
-    `flags` is what `/flags` shows, or None if the caller may not see it. `started` is the agent's start time. `listed`
-    builds the lists of executors, either at once or while the response is being written.
+    `flags` is what `/flags` shows, or None if the caller may not see the flags. `started` is the agent's start time.
+    `listed(view, items)` builds a list of executors: `map_at_once` does so now, and `Later` while the response is being
+    written.
     """
     total = apply_checkpointed(agent.info.resources, agent.checkpointed)
     used = _sum_allocated(agent)

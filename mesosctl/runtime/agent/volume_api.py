@@ -12,7 +12,8 @@ To import data into a volume, a client calls `receive`, writes the data to that 
 restores the entry.
 
 Access control lists apply as on the master: `view_roles` to see a volume, `destroy_volumes` to take data away from
-one, and `create_volumes` to put data into one.
+one, and `create_volumes` to put data into one. A `Permit` applies them to one caller. `describe` names a request's
+target in the audit log, and a `Refusal` becomes an HTTP error.
 """
 
 from __future__ import annotations
@@ -124,7 +125,9 @@ class VolumeApi:
         return {"retention": self._keeper.retention, "volumes": live, "trash": trashed, "deleted_early": evicted}
 
     def _handle_set_aside(self, request: web.Request) -> SetAsideItems:
-        """Return the volumes that cannot be used, and the resources of which the agent has less than is held."""
+        """Return the volumes that cannot be used, and the resources of which tasks and reservations hold more than
+        exists.
+        """
         permit = permit_of(request)
         volumes = (
             SetAside("volume", persistence_id(unusable.volume), unusable.reason)
@@ -272,8 +275,9 @@ class VolumeApi:
     def _room_view(self, path: Path, *, has_own_disk: bool, is_young: bool) -> Json:
         """Return the JSON fields that say how much more the disk of `path` can fill before its trash is deleted early.
 
-        The values are None if the garbage collector never deletes trash there, or if the disk cannot be measured.
-        `is_young`: the data is in its first day in the trash, or would be if its volume were destroyed now.
+        Trash is "young" during its first day, and is then deleted only from a full disk. For an existing volume,
+        `is_young` is True, because its data would be young trash if the volume were destroyed now. The values are None
+        if the garbage collector never deletes trash from that disk, or if the disk cannot be measured.
         """
         with suppress(OSError):
             if self._headroom and not has_own_disk and not path.is_mount():

@@ -1,11 +1,13 @@
 """Creates, destroys and restores the persistent volumes of an agent.
 
-The data of a destroyed volume is moved to the trash (`trash.py`), from which this module deletes it when it expires or
-when the garbage collector needs the space.
+The data of a destroyed volume is moved to the trash (`trash.py`), where it is an "entry". This module deletes an entry
+when it expires, or when the garbage collector needs the space. To restore an entry, an operator gives it a "claim": the
+next volume whose id begins with that prefix starts with the entry's data.
 
 When the master changes the volumes, the agent calls three methods, each with its resources `before` the change and
-`now`. `release` records which volumes will be destroyed, and `prepare` creates the new ones. Then the agent writes its
-checkpoint, and `keep` moves the data. This order lets a restarted agent finish an interrupted change.
+`now`. `record_destroyed` records which volumes will be destroyed, and `prepare` creates the new ones. Then the agent
+writes its checkpoint, and `finish_changes` moves the data. This order lets a restarted agent finish an interrupted
+change.
 """
 
 from __future__ import annotations
@@ -40,7 +42,8 @@ _SWEEP_SECONDS = 5.0
 class VolumeKeeper:
     """Manages the directories of an agent's volumes, and its trash.
 
-    The methods raise OSError. They accept any resources, and ignore those that are not persistent volumes.
+    The methods raise OSError, unless they say otherwise. They accept any resources, and ignore those that are not
+    persistent volumes.
     """
 
     def __init__(self, work_dir: str, retention: float, now: Callable[[], float]) -> None:
@@ -63,16 +66,16 @@ class VolumeKeeper:
     def release(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
         """Record which volumes are about to be destroyed. Call this before the checkpoint forgets them."""
         known, staying = self._index_volumes(before), self._index_volumes(now)
-        # If writing the last checkpoint failed, volumes that were announced then still exist.
+        # If writing the last checkpoint failed, the volumes that were recorded as destroyed at that time still exist.
         self.trash.repair_records(known.values())
         for identity, volume in known.items():
             if identity not in staying and os.path.isdir(volume_path(self.work_dir, volume)):
                 self.trash.announce(volume, self.retention)
 
     def prepare(self, before: Iterable[Resource], now: Iterable[Resource]) -> list[UnusableVolume]:
-        """Create the directories of the volumes, and return those for which that fails. Call this after `release`.
+        """Create the directories of the volumes, and return the volumes for which that fails.
 
-        This method raises no exception.
+        Call this after `record_destroyed`. It raises no exception.
         """
         known, unusable = self._index_volumes(before), []
         for identity, volume in self._index_volumes(now).items():
@@ -97,7 +100,7 @@ class VolumeKeeper:
             path.mkdir(exist_ok=True)
 
     def keep(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
-        """Move the released volumes to the trash, and give new volumes the data that is claimed for them.
+        """Move the destroyed volumes to the trash, and give new volumes the data that is claimed for them.
 
         Failures are only logged, so that one volume does not hold up the others.
         """
@@ -127,7 +130,8 @@ class VolumeKeeper:
     def restore(self, entry: Entry, volume: Resource) -> None:
         """Put an entry's data into an existing volume on the same disk. The volume's old data is moved to the trash."""
         self.trash.claim(entry, persistence_id(volume))
-        # The old data is kept even if the agent has no retention, for as long as the entry was meant to last.
+        # The old data is kept even if the retention is 0. It is then kept for as long as the restored entry was meant
+        # to last.
         retention = self.retention or entry.record.expires - entry.record.trashed
         try:
             self.trash.move_in(self.trash.announce(volume, retention))
@@ -145,7 +149,7 @@ class VolumeKeeper:
     async def sweep(self) -> None:
         """Delete the entries of the trash that have expired. If one cannot be deleted, the next sweep tries again."""
         for entry in self.trash.list_entries(EntryState.PURGING) + self.trash.list_expired():
-            # It may have been restored while an earlier one was being deleted.
+            # The entry may have been restored while an earlier one was being deleted.
             if entry in self.trash.list_entries(EntryState.PURGING) + self.trash.list_expired():
                 with skip_on_failure(log, f"delete {entry.path}"):
                     self.trash.condemn(entry)
@@ -155,7 +159,10 @@ class VolumeKeeper:
         return {_get_parent_folder(entry) for entry in self._list_entries_on_shared_disks()}
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
-        """Offer the entries of the trash to the garbage collector (see `garbage.py`)."""
+        """List the entries of the trash that the garbage collector may delete (see `garbage.py`).
+
+        An entry that is less than a day old may be deleted only from a full disk.
+        """
         return [
             Garbage(
                 kind,
@@ -172,7 +179,7 @@ class VolumeKeeper:
     def _list_entries_on_shared_disks(self) -> list[Entry]:
         """Return the entries whose space others could use.
 
-        Entries on a MOUNT disk are left out, because nothing else writes to such a disk.
+        Entries on a MOUNT disk (`record.inside`) are left out, because nothing else writes to such a disk.
         """
         entries = self.trash.list_entries(EntryState.PURGING) + self.trash.list_disposable()
         return [entry for entry in entries if not entry.record.inside]
@@ -196,7 +203,7 @@ class VolumeKeeper:
     def _index_volumes(self, resources: Iterable[Resource]) -> dict[tuple[Path, str], Resource]:
         """Return the volumes among the resources, by their directory and persistence id.
 
-        The directory alone would not do, because successive volumes on a MOUNT disk all have the same one.
+        The directory alone would not do, because successive volumes on a MOUNT disk all have the same directory.
         """
         return {
             (volume_path(self.work_dir, volume), persistence_id(volume)): volume
@@ -213,7 +220,7 @@ class VolumeKeeper:
 
 
 def _get_garbage_kind(entry: Entry) -> Kind:
-    # The entry is already marked for deletion, so it counts as the cheapest kind.
+    # An entry that is already marked for deletion counts as the cheapest kind.
     if entry.state is EntryState.PURGING:
         return Kind.CACHED_FILE
     return Kind.WAITING_DATA if entry.record.claim else Kind.TRASH

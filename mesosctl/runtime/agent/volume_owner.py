@@ -22,7 +22,8 @@ log = logging.getLogger(__name__)
 _RAN_AS_ROOT = "trusted.mesosctl.ran-as-root"
 """An extended attribute that marks a volume whose last task ran as root. Tasks cannot set it.
 
-It is needed because such a task leaves files of root behind, without changing the owner of the directory.
+It is needed because such a task leaves files behind that belong to root, without changing the owner of the volume's
+directory.
 """
 
 
@@ -42,7 +43,7 @@ def give_volumes(work_dir: str, resources: Iterable[Resource], users: Sequence[I
 
 
 def give_volume(volume: Path, users: Sequence[Ids]) -> None:
-    """Make the first unprivileged one of a task's users the owner of a volume, unless one of them owns it already.
+    """Give a volume to the first of a task's users who is not root, unless one of those users owns it already.
 
     If the task runs only as root, who can write anyway, the volume is merely marked with `_RAN_AS_ROOT`. Raises
     OSError.
@@ -82,10 +83,11 @@ def _transfer_ownership(volume: Path, previous: int, user: Ids) -> None:
 
 
 def _transfer_entry(folder: int, name: str, previous: int, user: Ids) -> None:
-    """Give one file to `user` if it belongs to `previous`, or whoever owns it if `previous` is root.
+    """Give one file to `user` if it belongs to `previous`. If `previous` is root, do so whoever owns the file.
 
-    A program that ran as root may have given files to its worker accounts, so all files change hands then. For any
-    other user, files with another owner are left alone, because they could be hard links to files of the host.
+    A program that ran as root may have given files to its worker accounts, so all files change hands then. If
+    `previous` is another user, files with a different owner are left alone, because they could be hard links to files
+    of the host.
     """
     entry = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=folder)
     try:

@@ -52,8 +52,8 @@ class Withholding:
     async def require_free_ports(self, executor: ExecutorRecord) -> None:
         """Raise LaunchError if a program already listens on one of the ports of a container that is about to start.
 
-        That program would answer the task's health checks in its place. All such ports of the agent are then withheld,
-        except those that belong to other tasks.
+        That program would answer the task's health checks in the task's place. The agent then withholds all of its
+        ports that have a listener, except the ports of its other tasks.
         """
         ports = _ports_of(executor.resources())
         if not ports or not await asyncio.to_thread(any_is_bound, ports):
@@ -87,8 +87,8 @@ class Withholding:
     async def run(self) -> None:
         """Regularly stop withholding the ports and disks that have become free. Never returns.
 
-        This loop also lets an agent that claims more resources than it has register again with less (see
-        `capacity.py`).
+        This loop has a second job. An agent whose machine was shrunk overstates its resources while tasks hold them
+        (see `capacity.py`). Once they are released, the loop makes the agent register again with less.
         """
         while True:
             if self._agent.master and self._agent.release_claims():
