@@ -186,8 +186,10 @@ class Trash:
                 self.condemn(entry)
 
     def _add(self, volume: Resource, retention: float, state: EntryState) -> Entry:
-        now, origin = self._now(), volume_path(self._work_dir, volume)
-        record = TrashRecord(volume, now, now + retention, inside=is_whole_disk(volume) or origin.is_mount())
+        now = self._now()
+        origin = volume_path(self._work_dir, volume)
+        is_file_system = is_whole_disk(volume) or origin.is_mount()
+        record = TrashRecord(volume, trashed=now, expires=now + retention, inside=is_file_system)
         entry = self._make_entry(secrets.token_hex(4), record, state)
         self._save(entry)
         self._entries[entry.id] = entry
@@ -241,7 +243,11 @@ class Trash:
             if not (is_on_same_disk and entry.path.exists()):
                 continue
             # An interrupted restore is continued, although the volume already has some of the data.
-            if entry.state is EntryState.RESTORING or not (has_data(path) if record.inside else path.exists()):
+            if entry.state is EntryState.RESTORING:
+                claimed.append(entry)
+                continue
+            volume_has_own_data = has_data(path) if record.inside else path.exists()
+            if not volume_has_own_data:
                 claimed.append(entry)
 
         return max(claimed, key=lambda entry: len(entry.record.claim), default=None)
@@ -277,9 +283,9 @@ class Trash:
             self._move_out(claimed, volume_path(self._work_dir, volume))
 
         for entry in self.list_entries(*EntryState):
-            is_over = entry.state is EntryState.PURGING or entry.record.expires <= self._now()
-            is_within = entry.record.inside or entry.state is EntryState.MOVING
-            if is_over and is_within and entry.origin == volume_path(self._work_dir, volume):
+            is_due_for_deletion = entry.state is EntryState.PURGING or entry.record.expires <= self._now()
+            is_in_origin = entry.record.inside or entry.state is EntryState.MOVING
+            if is_due_for_deletion and is_in_origin and entry.origin == volume_path(self._work_dir, volume):
                 self.purge(entry)
 
     def repair_records(self, live: Iterable[Resource]) -> None:
@@ -308,7 +314,9 @@ class Trash:
         """
         if entry.state is EntryState.MOVING and os.path.isdir(entry.origin):
             log.info("Removing the persistent volume %s", entry.origin)
-            for path in _list_content(entry.origin) if entry.record.inside else [entry.origin]:
+            # The root of a file system stays, and so does any other trash in it.
+            paths = _list_content(entry.origin) if entry.record.inside else [entry.origin]
+            for path in paths:
                 delete_tree(path)
         elif entry.state is EntryState.KEPT:
             log.info("Removing %s from the trash: it was the persistent volume %s", entry.path, entry.origin)
@@ -393,7 +401,7 @@ def is_trash(path: Path) -> bool:
     """Check whether a path is a hidden trash folder that the agent has created inside a MOUNT disk."""
     return (
         path.name.startswith(_INSIDE_PREFIX)
-        and len(path.name) == len(_INSIDE_PREFIX) + 8
+        and len(path.name) == len(_INSIDE_PREFIX) + 8  # the id of an entry has 8 hexadecimal digits
         and path.lstat().st_uid == os.geteuid()
     )
 

@@ -59,6 +59,7 @@ def walk_tree(root: Path | str, on_error: Callable[[OSError], None], skip: Colle
         while len(levels) > 1 or levels[0].unvisited:
             level = levels[-1]
             if not level.unvisited:
+                # The directory is done. Yield it, with a descriptor of its parent.
                 yield TreeEntry(_ascend(levels), level.name, level.status)
                 continue
 
@@ -120,7 +121,8 @@ def empty_tree(root: Path | str) -> None:
 
     for entry in walk_tree(root, remember_error):
         try:
-            (os.rmdir if entry.is_directory else os.unlink)(entry.name, dir_fd=entry.parent)
+            remove = os.rmdir if entry.is_directory else os.unlink
+            remove(entry.name, dir_fd=entry.parent)
         except OSError as error:
             remember_error(error)
     if first_error:
@@ -142,7 +144,7 @@ def _descend(levels: list[_Level], name: str, mount: str) -> None:
 
     levels.append(child)
     if len(levels) > _OPEN_LEVELS:
-        _close(levels[-_OPEN_LEVELS - 1])
+        _close(levels[-_OPEN_LEVELS - 1])  # only the deepest levels stay open
 
 
 def _ascend(levels: list[_Level]) -> int:

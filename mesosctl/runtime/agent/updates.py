@@ -70,7 +70,8 @@ class StatusUpdates:
         """Restore the updates of one task from the previous agent's checkpoint. Call this only while paused."""
         waiting = [status for status in statuses if status.uuid not in acknowledged]
         ended = any(status.state in TERMINAL for status in statuses)
-        if statuses and (waiting or not ended):
+        is_completed = ended and not waiting
+        if statuses and not is_completed:
             seen = {status.uuid for status in statuses if status.uuid is not None}
             key = (framework_id.value, statuses[0].task_id.value)
             self._streams[key] = _Stream(framework_id, deque(waiting), seen, ended)

@@ -42,7 +42,7 @@ def state_view(
     `listed(view, items)` builds a list of executors: `map_at_once` does so now, and `Later` while the response is being
     written.
     """
-    total = apply_checkpointed(agent.info.resources, agent.checkpointed)
+    total = apply_checkpointed(agent.info.resources, agent.checkpointed)  # with dynamic reservations and volumes
     used = _sum_allocated(agent)
     reserved = total.reservations()
 
@@ -180,7 +180,7 @@ def collect_agent_metrics(agent: Agent, uptime: float) -> dict[str, float]:
     counters = agent.registry.counters
     executors = [executor for _, executor in agent.registry.executors()]
     total, used = apply_checkpointed(agent.info.resources, agent.checkpointed), _sum_allocated(agent)
-    view = {
+    metrics = {
         "registered": float(agent.master is not None),
         "uptime_secs": uptime,
         "frameworks_active": float(len(agent.registry.frameworks)),
@@ -189,22 +189,27 @@ def collect_agent_metrics(agent: Agent, uptime: float) -> dict[str, float]:
         "executors_terminating": _count(executors, ExecutorState.TERMINATING),
     }
 
+    # The metrics of live states are current numbers. Those of terminal states count since the agent has started.
     states = [task.state for executor in executors for task in executor.tasks()]
     for name in _LIVE_STATES:
-        view[f"tasks_{name}"] = float(states.count(TaskState[f"TASK_{name.upper()}"]))
-    for name in (*(f"tasks_{name}" for name in _ENDED_STATES), *_COUNTER_NAMES):
-        view[name] = float(counters[name])
+        metrics[f"tasks_{name}"] = float(states.count(TaskState[f"TASK_{name.upper()}"]))
+    for name in _ENDED_STATES:
+        metrics[f"tasks_{name}"] = float(counters[f"tasks_{name}"])
+    for name in _COUNTER_NAMES:
+        metrics[name] = float(counters[name])
 
     for name in _SCALARS:
         capacity, allocated = total.scalar(name), used.scalar(name)
-        view |= {
+        metrics |= {
             f"{name}_total": capacity,
             f"{name}_used": allocated,
             f"{name}_percent": allocated / capacity if capacity else 0.0,
         }
-        view |= {f"{name}_revocable_{what}": 0.0 for what in ("total", "used", "percent")}  # nothing is oversubscribed
+        metrics |= {
+            f"{name}_revocable_{what}": 0.0 for what in ("total", "used", "percent")
+        }  # nothing is oversubscribed
 
-    return {f"slave/{name}": value for name, value in view.items()}
+    return {f"slave/{name}": value for name, value in metrics.items()}
 
 
 _COUNTER_NAMES = (

@@ -99,10 +99,8 @@ class VolumeApi:
             for trash_entry in self._list_kept_entries()
             if permit.allows("view_roles", role_of(trash_entry.record.volume))
         ]
-        live, trashed = (
-            [self._live_view(volume) for volume in volumes],
-            [self._entry_view(trash_entry) for trash_entry in entries],
-        )
+        live = [self._live_view(volume) for volume in volumes]
+        trashed = [self._entry_view(trash_entry) for trash_entry in entries]
         sizes: dict[str, int] = {}
 
         def measure() -> None:
@@ -145,7 +143,8 @@ class VolumeApi:
         permit = permit_of(request)
         call = await _read_call(request, Restore)
         describe(request, target=f"{request.path} {call.entry} {call.volume or call.claim}")
-        if bool(call.volume) == bool(call.claim):
+        has_both_or_neither = bool(call.volume) == bool(call.claim)
+        if has_both_or_neither:
             raise Refusal(400, "Expecting either 'volume' or 'claim'")
 
         entry = self._get_entry(call.entry, permit)
@@ -206,15 +205,15 @@ class VolumeApi:
         """
         volume = self._get_writable_volume(call.volume, permit)
         path = self._path(volume)
-        if entry.record.inside:
+        if entry.record.inside:  # the old volume was a whole file system, and the data is still on it
             is_on_its_disk = entry.origin == path
         else:
             is_on_its_disk = disk_root(self._keeper.work_dir, volume) == entry.disk and not path.is_mount()
         if not is_on_its_disk:
             raise Refusal(409, f"Volume '{call.volume}' is not on the disk {entry.disk}")
 
-        if users := self._find_executors_using(volume):
-            raise Refusal(409, f"Volume '{call.volume}' is used by {', '.join(users)}")
+        if executor_ids := self._find_executors_using(volume):
+            raise Refusal(409, f"Volume '{call.volume}' is used by {', '.join(executor_ids)}")
         if has_data(path) and not call.replace:
             raise Refusal(409, f"Volume '{call.volume}' is not empty")
         return volume
@@ -242,14 +241,16 @@ class VolumeApi:
 
         A command executor counts even after its task has ended, until all processes of its container have exited.
         """
-        users = []
+        executor_ids = []
         for _, executor in self._agent.registry.executors():
-            ended = (*executor.terminated.values(), *executor.completed) if executor.is_command else ()
-            resources = (*executor.resources(), *(resource for task in ended for resource in task.info.resources))
-            ids = {persistence_id(resource) for resource in resources if is_volume(resource)}
-            if executor.state is not ExecutorState.TERMINATED and persistence_id(volume) in ids:
-                users.append(executor.id)
-        return users
+            resources = list(executor.resources())
+            if executor.is_command:
+                for task in (*executor.terminated.values(), *executor.completed):
+                    resources += task.info.resources
+            volume_ids = {persistence_id(resource) for resource in resources if is_volume(resource)}
+            if executor.state is not ExecutorState.TERMINATED and persistence_id(volume) in volume_ids:
+                executor_ids.append(executor.id)
+        return executor_ids
 
     def _live_view(self, volume: Resource) -> Json:
         path = self._path(volume)

@@ -77,7 +77,8 @@ class VolumeKeeper:
 
         Call this after `record_destroyed`. It raises no exception.
         """
-        known, unusable = self._index_volumes(before), []
+        known = self._index_volumes(before)
+        unusable: list[UnusableVolume] = []
         for identity, volume in self._index_volumes(now).items():
             try:
                 self._create(volume, is_new=identity not in known)
@@ -186,18 +187,17 @@ class VolumeKeeper:
 
     async def _evict(self, entry: Entry, kind: Kind) -> None:
         """Delete an entry early because the garbage collector needs its space, and record that for operators."""
-        if (
-            entry not in self._list_entries_on_shared_disks() or _get_garbage_kind(entry) is not kind
-        ):  # it was restored meanwhile
+        # The entry may have been restored or claimed since it was listed.
+        if entry not in self._list_entries_on_shared_disks() or _get_garbage_kind(entry) is not kind:
             return
 
-        was_promised = entry.state is not EntryState.PURGING
+        was_restorable = entry.state is not EntryState.PURGING
         self.trash.condemn(entry)
         try:
             await asyncio.to_thread(self.trash.erase, entry)
         finally:
             # This is recorded last, because a full disk has room for the record only now.
-            if was_promised:
+            if was_restorable:
                 self.evictions.record_eviction(entry)
 
     def _index_volumes(self, resources: Iterable[Resource]) -> dict[tuple[Path, str], Resource]:

@@ -89,14 +89,14 @@ def _transfer_entry(folder: int, name: str, previous: int, user: Ids) -> None:
     `previous` is another user, files with a different owner are left alone, because they could be hard links to files
     of the host.
     """
-    entry = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=folder)
+    descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=folder)
     try:
-        owner = os.fstat(entry).st_uid
+        owner = os.fstat(descriptor).st_uid
         if owner != user.uid and previous in (owner, ROOT.uid):
             # Going through the descriptor changes the very file that was checked, even if it is a symbolic link.
-            os.chown(f"/proc/self/fd/{entry}", *user)
+            os.chown(f"/proc/self/fd/{descriptor}", *user)
     finally:
-        os.close(entry)
+        os.close(descriptor)
 
 
 def _raise(error: OSError) -> None:

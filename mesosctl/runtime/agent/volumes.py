@@ -46,7 +46,9 @@ def without_volumes(resources: Iterable[Resource], keys: Collection[tuple[str, s
     remaining: list[Resource] = []
     for resource in resources:
         if is_volume(resource) and volume_key(resource) in keys:
-            remaining += Resources.from_messages([resource]).without_volumes().select_checkpointed().to_messages()
+            # Keep the disk space under the volume if it is dynamically reserved. Other space is not checkpointed.
+            disk_space = Resources.from_messages([resource]).without_volumes()
+            remaining += disk_space.select_checkpointed().to_messages()
         else:
             remaining.append(resource)
     return tuple(remaining)
@@ -61,8 +63,9 @@ def is_whole_disk(disk: Resource) -> bool:
 def disk_root(work_dir: str, disk: Resource) -> Path:
     """Return the root of a MOUNT or PATH disk, or else the work directory."""
     source = disk.disk.source if disk.disk else None
-    place = source and (source.mount if is_whole_disk(disk) else source.path)
-    return Path(work_dir, place.root if place and place.root else "")
+    location = source and (source.mount if is_whole_disk(disk) else source.path)
+    # An absolute root replaces `work_dir`, and a relative one lies below it.
+    return Path(work_dir, location.root if location and location.root else "")
 
 
 def volume_path(work_dir: str, volume: Resource) -> Path:
@@ -126,7 +129,7 @@ def share_volume(volume: Path, user: Ids) -> None:
     The first user of a new volume becomes its owner. Later users are added to its POSIX ACL.
     """
     owner = volume.stat().st_uid
-    if owner == os.geteuid():
+    if owner == os.geteuid():  # the agent has created the volume, and nobody has used it yet
         os.chown(volume, *user)
     elif user.uid not in (owner, ROOT.uid):
         grant_full_access(volume, user.uid)

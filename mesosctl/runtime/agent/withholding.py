@@ -119,7 +119,7 @@ class Withholding:
             disks=frozenset(roots),
             ports=frozenset(self._ports),
             everything=is_stopping,
-            containers=self._engine is not None and self._engine.is_down,
+            containers=self._engine is not None and self._engine.is_down,  # Docker is down
         )
 
 
@@ -130,7 +130,9 @@ def _get_mount_root(disk: Resource) -> str:
 
 
 def _ports_of(resources: Iterable[Resource]) -> set[int]:
-    spans = (
-        span for resource in resources if resource.name == "ports" and resource.ranges for span in resource.ranges.range
-    )
-    return {port for span in spans for port in range(span.begin, min(span.end, _LAST_PORT) + 1)}
+    ports: set[int] = set()
+    for resource in resources:
+        if resource.name == "ports" and resource.ranges:
+            for span in resource.ranges.range:
+                ports.update(range(span.begin, min(span.end, _LAST_PORT) + 1))
+    return ports
