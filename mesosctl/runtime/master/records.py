@@ -39,7 +39,8 @@ def resources_of(resources: tuple[Resource, ...]) -> Resources:
     """
     try:
         return _convert_cached(resources)
-    except TypeError:  # a volume with secrets, which cannot be hashed
+    # The resources include a volume with secrets, which cannot be hashed for the cache.
+    except TypeError:
         return Resources.from_messages(resources)
 
 
@@ -61,9 +62,7 @@ class MasterTask(Struct, eq=False, gc=False):
     state: TaskState = TaskState.TASK_STAGING
     """The newest state, which the framework may not know yet."""
     statuses: tuple[TaskStatus, ...] = ()
-    """The statuses that were sent to the framework. Of consecutive ones with the same state, only the newest is
-    kept.
-    """
+    """The statuses that were sent to the framework. Of consecutive ones with the same state, only the last is kept."""
     told: TaskStatus | None = None
     """The status that was last sent to the framework."""
 
@@ -129,6 +128,7 @@ class Framework:
 
     info: FrameworkInfo
     registered: float
+    """When the framework was added to this master."""
     max_completed: int
     max_unreachable: int
     stream: str | None = None
@@ -140,13 +140,17 @@ class Framework:
     recovered: bool = False
     """Whether the master knows it only from agents' reports, because it has not subscribed to this master yet."""
     reregistered: float = 0.0
+    """When a scheduler last subscribed again for this framework, or 0 if that has not happened."""
     unregistered: float = 0.0
+    """When the framework was removed, or 0 if it has not been."""
     suppressed: set[str] = field(default_factory=set)
     """The roles for which it has asked not to get offers."""
     offer_constraints: OfferConstraints = field(default_factory=OfferConstraints)
     tasks: dict[str, MasterTask] = field(default_factory=dict)
     unreachable: dict[str, MasterTask] = field(default_factory=dict)
+    """Its tasks on unreachable agents, by task id. There are at most `max_unreachable`."""
     completed: deque[MasterTask] = field(init=False)
+    """Its history: the last `max_completed` tasks that have ended."""
     executors: dict[tuple[str, str], MasterExecutor] = field(default_factory=dict)
     """Its executors, by agent id and executor id."""
     offers: dict[str, MasterOffer] = field(default_factory=dict)
@@ -201,7 +205,7 @@ class Framework:
         self.completed.append(task)
 
     def add_completed_tasks(self, tasks: Iterable[MasterTask]) -> None:
-        """Add tasks that ended before this master began to lead to the history, which keeps only the newest tasks."""
+        """Add to the history the tasks that ended before this master began to lead. Only the newest tasks are kept."""
         known_keys = {(task.agent_id, task.id) for task in self.completed}
         new_tasks = [task for task in tasks if task.id not in self.tasks and (task.agent_id, task.id) not in known_keys]
         if new_tasks:
@@ -237,11 +241,16 @@ class RegisteredAgent:
     version: str
     total: Resources
     registered: float
+    """When the agent first registered."""
     order: tuple[int, int] = (0, 0)
-    """The `order` of its newest registration, by which the master recognizes older ones that arrive late."""
+    """How often the agent had been started, and had tried to register since then, at its newest registration.
+
+    The master uses this to recognize older registrations that arrive late.
+    """
     capabilities: tuple[AgentInfo.Capability, ...] = ()
     stream: str | None = None
     reregistered: float = 0.0
+    """When the agent last registered again, or 0 if it has registered only once."""
     checkpointed: tuple[Resource, ...] = ()
     """The dynamic reservations and persistent volumes that the agent must store on its disk."""
     tasks: dict[tuple[str, str], MasterTask] = field(default_factory=dict)

@@ -34,7 +34,7 @@ T = TypeVar("T", bound=msgspec.Struct)
 log = logging.getLogger(__name__)
 
 MAX_NAME_BYTES = 1024
-"""The longest name of a record, which is that of a role, machine or agent.
+"""The size limit for the name of a record, such as a role or an agent's id.
 
 ZooKeeper must be able to list hundreds of names in one message of 1 MB.
 """
@@ -63,6 +63,7 @@ class Registrar:
         self._waiting: dict[str, bytes | None] = {}
         """The changes for the next batch, by key. A value of None deletes the record."""
         self._sizes: dict[str, int] = {}
+        """The size of each record in bytes, by key."""
         self._waiting_done: list[Done] = []
         self._written_done: list[Done] | None = None
         """The callbacks of the batch that is being written, or None while no write is under way."""

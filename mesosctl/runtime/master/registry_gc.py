@@ -1,8 +1,8 @@
 """Periodically deletes old agents from the registry, the Mesos master's durable storage, so that it stays small.
 
-This affects only agents that are unreachable or were marked gone. One is deleted when it has been so for longer than
-`registry_max_agent_age`, or when it is among the oldest of more than `registry_max_agent_count`. If a scheduler later
-asks about a task of a deleted agent, the answer is TASK_UNKNOWN.
+This affects only agents that are unreachable or were marked gone. Such an agent is deleted when it has been in that
+state for longer than `registry_max_agent_age`. If more than `registry_max_agent_count` agents are in that state, the
+oldest are deleted too. If a scheduler later asks about a task of a deleted agent, the answer is TASK_UNKNOWN.
 """
 
 from __future__ import annotations

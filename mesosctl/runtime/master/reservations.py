@@ -1,8 +1,8 @@
 """Creates and removes reservations and persistent volumes on the agents of a Mesos master.
 
 Each such operation is a list of *conversions*, which replace some of an agent's resources by others, for example
-unreserved disk by reserved disk. `Reservations` performs the operations of operators. `apply_conversions` is also used
-for those that a framework sends in an ACCEPT call.
+unreserved disk by reserved disk. `Reservations` performs the operations of operators. `convert_agent_resources` is also
+used for the operations that a framework sends in an ACCEPT call.
 """
 
 from __future__ import annotations
@@ -64,7 +64,8 @@ class Reservations:
     def _rescind_offers_containing(self, agent: RegisteredAgent, needed: Resources) -> None:
         """Rescind the agent's offers that contain some of the `needed` resources.
 
-        The default filter keeps the allocator from offering them to the same framework again at once.
+        They are rescinded with the default filter, so that the allocator does not offer the same resources to the same
+        framework again at once.
         """
         for offer in [*agent.offers.values()]:
             still_needed = needed - offer.resources.to_unallocated()

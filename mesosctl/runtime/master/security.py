@@ -12,9 +12,7 @@ from mesosctl.runtime.http.logins import Logins
 
 
 def load_logins(flags: MasterFlags) -> Logins:
-    """Return the accounts from the files that `--logins` and `--credentials` name. Raises ValueError if one is
-    invalid.
-    """
+    """Return the accounts from the files of `--logins` and `--credentials`. Raises ValueError for an invalid file."""
     return Logins(flags.logins, read_credentials(flags.credentials) if flags.credentials else None)
 
 
@@ -24,6 +22,7 @@ def build_authentication(flags: MasterFlags, logins: Logins) -> Authentication:
     The kinds are reading, writing, the scheduler API and the registration of agents. Raises ValueError for flags with
     which Apache Mesos would not start either, such as authentication without any credentials.
     """
+    # For each kind of access that needs credentials, the names of its authenticators, or None if no flag names any.
     authenticators: dict[Access, str | None] = {}
     if flags.authenticate_http_readonly:
         authenticators[Access.READ] = flags.http_authenticators

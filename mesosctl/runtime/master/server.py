@@ -76,13 +76,14 @@ class Server:
     """Serves the scheduler API and the agent protocol. Must be used in a running event loop."""
 
     def __init__(self, options: MasterOptions, storage: Storage | None = None) -> None:
-        """`storage` holds the registry, the master's durable records. With None, they are kept only in memory."""
+        """Create the server and its core.
+
+        `storage` holds the registry, the master's durable records. With None, they are kept only in memory.
+        """
         self.master = Master(options, LoopClock(), self._carry_out)
         self.storage = storage or MemoryStorage()
         self.guard: Callable[[], None] = lambda: None
-        """Called before any message is sent. `program.py` sets it to a check that exits if this master no longer
-        leads.
-        """
+        """Called before any message is sent. `program.py` sets it to a check that exits if the leadership is lost."""
 
         self.schedulers: dict[str, SchedulerStream] = {}
         """The connections to schedulers, by stream id."""
@@ -102,8 +103,9 @@ class Server:
         ]
 
     async def handle_scheduler_request(self, request: web.Request) -> web.StreamResponse:
-        """Handle a request to `/api/v1/scheduler`, and log why a call without a stream id, usually SUBSCRIBE, is
-        refused.
+        """Handle a request to `/api/v1/scheduler`.
+
+        If a call without a stream id is refused, the reason is logged. Such a call is usually a SUBSCRIBE.
         """
         try:
             return await self._handle_scheduler_call(request)
@@ -122,7 +124,7 @@ class Server:
         media = request_media(request.headers.get(hdrs.CONTENT_TYPE))
         call = await read_message(request, Call, media)
         check_call(call)
-        # `read_body` runs the check in a thread if the body is large.
+        # `read_body` runs the check of the size limits in a thread if the body is large.
         await read_body(request, lambda _: check_limits(call, self.master.state.options.limits))
 
         # Describe the calls that add or remove a framework for the audit log.
@@ -154,6 +156,8 @@ class Server:
         stream_id, stream = str(uuid.uuid4()), EventStream(response_type)
         self.schedulers[stream_id] = stream
         self.master.subscribe(stream_id, call)
+        # Write the audit entry now, instead of when the stream ends. If the core has refused the call, it has closed
+        # the stream.
         log_now(request, "refused" if stream.records.closed else "done")
         try:
             return await stream.records.run(request, {hdrs.CONTENT_TYPE: response_type, STREAM_ID: stream_id})
@@ -198,8 +202,8 @@ class Server:
     def _authorize_agent(self, permit: Permit, agent: AgentInfo, peer: str | None) -> None:
         """Raise Refusal (403) unless the request's credentials allow this agent to register.
 
-        They must allow its static reservations. If they belong to one host, the agent must have that host's name.
-        `peer` is the address from which the agent connects.
+        The credentials must allow the agent's static reservations. If they were issued for one host, the agent must
+        have that host's name. `peer` is the address from which the agent connects.
         """
         permit.require("register_agents")
         permit.require("reserve_resources", collect_reserved_roles(agent.resources))
@@ -272,7 +276,7 @@ class Server:
             case Abort(reason):
                 abort(reason)
             case Persist(changes):
-                # All later writes wait for this one, so the master must not outlive its failure.
+                # All later writes wait for this one. So the task is essential: if it fails, the master exits.
                 start_essential(self._persist(changes))
 
     async def _probe(self, host: ProbeHost) -> None:
@@ -282,9 +286,7 @@ class Server:
         self.master.on_host_probed(host.agent_id, answer)
 
     async def _persist(self, changes: Changes) -> None:
-        """Write a batch of changes to the registry and report that to the core. Exit if the write fails or times
-        out.
-        """
+        """Write a batch of changes to the registry, and tell the core. Exit if the write fails or times out."""
         began = time.monotonic()
         try:
             async with asyncio.timeout(self.master.state.options.registry_store_timeout):

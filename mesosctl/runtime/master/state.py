@@ -67,13 +67,12 @@ class State:
         self.completed: dict[str, Framework] = {}
         """The most recently removed frameworks."""
         self.histories: dict[str, deque[MasterTask]] = {}
-        """The completed tasks that agents have reported for frameworks which this master does not know yet, by
-        framework id.
-        """
+        """The completed tasks that agents have reported for frameworks that are not known yet, by framework id."""
 
         self.agents: dict[str, RegisteredAgent] = {}
         self.agents_by_stream: dict[str, RegisteredAgent] = {}
         self.agents_by_pid: dict[str, RegisteredAgent] = {}
+        """The registered agents by their PID, which is Mesos' name for the address of a process."""
         self.recovered: dict[str, RegisteredAgent] = {}
         """Agents that an earlier master admitted, and that have not reregistered yet."""
         self.unreachable: dict[str, Unreachable] = {}
@@ -95,8 +94,10 @@ class State:
         """The machines that are down for maintenance, whose agents may not register (see `machine_key`)."""
 
         self.arriving: list[Callable[[RegisteredAgent], None]] = []
-        """Callbacks for each agent that gets a new id. What they write to the registry is durable before its
-        admission.
+        """Callbacks for each agent that gets a new id.
+
+        They run before the agent's record is written, so what they write to the registry is durable before the agent is
+        admitted.
         """
         self.admitted: list[Callable[[RegisteredAgent], None]] = []
         """Callbacks for each agent that has registered, called after the allocator has got the agent."""

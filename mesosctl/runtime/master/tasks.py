@@ -1,8 +1,9 @@
 """Keeps the Mesos master's records of tasks and executors, and relays messages between agents and schedulers.
 
 An agent repeats each status update of a task until the scheduler has acknowledged it. The master forwards the update
-and the acknowledgement, and records the task's state on the way. A task's resources are freed as soon as the task ends,
-but it moves to its framework's completed tasks only when the scheduler has acknowledged the end.
+and the acknowledgement, and records the task's state on the way. A task's `told` is the status that was last forwarded.
+A task's resources are freed as soon as the task ends, but it moves to its framework's completed tasks only when the
+scheduler has acknowledged the end.
 """
 
 from __future__ import annotations
@@ -26,9 +27,7 @@ class MasterTasks:
     # Records.
 
     def add(self, framework: Framework, agent: RegisteredAgent, task: MasterTask) -> None:
-        """Add a task that the agent has or is about to get. The allocator must already know that its resources are
-        used.
-        """
+        """Add a task that the agent has or is about to get. The allocator must already count its resources as used."""
         framework.tasks[task.id] = task
         agent.tasks[framework.id, task.id] = task
         if not task.ended:
@@ -55,8 +54,9 @@ class MasterTasks:
         self._state.frameworks[task.framework_id].complete(task)
 
     def remove_executor(self, executor: MasterExecutor, *, recover: bool = True) -> None:
-        """Forget an executor and free its resources. Pass `recover=False` if its agent is no longer in the
-        allocator.
+        """Forget an executor and free its resources.
+
+        Pass `recover=False` if its agent is no longer in the allocator, which then cannot take the resources back.
         """
         framework, agent = self._state.frameworks[executor.framework_id], self._state.agents[executor.agent_id]
         framework.executors.pop((agent.id, executor.id), None)
@@ -124,8 +124,8 @@ class MasterTasks:
 
     def forward_executor_message(self, agent: RegisteredAgent, message: agent_protocol.ExecutorMessage) -> None:
         """Forward an executor's message to its scheduler."""
-        # Only the master may send news about agents under this executor id. Otherwise an agent could announce a host
-        # name that its credentials do not allow.
+        # This executor id is reserved: the master uses it to tell schedulers about changed host names and zones of
+        # agents. If an agent could use it, the agent could announce a host name that its credentials do not allow.
         if message.executor_id == agent_news.EXECUTOR_ID:
             return
 
@@ -153,9 +153,7 @@ class MasterTasks:
     def _forward_acknowledgement(
         self, framework: Framework, agent: RegisteredAgent, task_id: TaskID, uuid: bytes
     ) -> None:
-        """Send an acknowledgement to the agent. If it is for the task's final status, move the task to the completed
-        ones.
-        """
+        """Send an acknowledgement to the agent. If it is for the task's final status, list the task as completed."""
         task = agent.tasks.get((framework.id, task_id.value))
         if task and task.told:
             acknowledges_end = task.told.state in TERMINAL and task.told.uuid == uuid

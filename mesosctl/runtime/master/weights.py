@@ -51,7 +51,8 @@ class Weights:
                 raise Refusal(400, f"{_ERROR_PREFIX} for role '{role}': {problem}")
             new_weights[role] = info.weight
 
-        # The next leader ignores `--weights` once the registry has any weight, so the first change stores those too.
+        # The next leader ignores `--weights` once the registry has any weight. So the first change also stores the
+        # weights from that flag.
         weights_to_store = self._unstored_weights | new_weights
 
         def take_effect() -> None:
