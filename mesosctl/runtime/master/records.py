@@ -218,7 +218,8 @@ class Framework:
         self.tasks.pop(task.id, None)
         self.unreachable[task.id] = task
         while len(self.unreachable) > self.max_unreachable:
-            del self.unreachable[next(iter(self.unreachable))]
+            oldest_id = next(iter(self.unreachable))
+            del self.unreachable[oldest_id]
 
 
 def _last_status_time(task: MasterTask) -> float:
@@ -314,9 +315,14 @@ class RegisteredAgent:
 
     def update_from_registration(self, agent: RegisteredAgent) -> None:
         """Copy the data of a newer registration of this agent. `AgentReconciler` handles the tasks."""
-        self.info, self.ip, self.version, self.total = agent.info, agent.ip, agent.version, agent.total
-        self.reregistered, self.checkpointed = agent.reregistered, agent.checkpointed
-        self.capabilities, self.order = agent.capabilities, agent.order
+        self.info = agent.info
+        self.ip = agent.ip
+        self.version = agent.version
+        self.total = agent.total
+        self.reregistered = agent.reregistered
+        self.checkpointed = agent.checkpointed
+        self.capabilities = agent.capabilities
+        self.order = agent.order
         self.answers_probes = agent.answers_probes
 
     def hold(self, framework: Framework, resources: Resources) -> None:
@@ -328,7 +334,8 @@ class RegisteredAgent:
         """Remember that a status update was acknowledged, and forget the oldest one if there are too many."""
         self.acknowledged[uuid] = None
         if len(self.acknowledged) > REMEMBERED_ACKNOWLEDGEMENTS:
-            del self.acknowledged[next(iter(self.acknowledged))]
+            oldest_uuid = next(iter(self.acknowledged))
+            del self.acknowledged[oldest_uuid]
 
     def release(self, framework: Framework, resources: Resources) -> None:
         """Subtract resources from those that a framework uses, both on this agent and in total."""

@@ -189,7 +189,7 @@ def commit(change: RegistryChange, registrar: Registrar, done: Callable[[], None
         return
 
     # Changes become durable in order, so the callback of the last record covers them all.
-    *first, last = change.records
-    for record in first:
+    *earlier, last = change.records
+    for record in earlier:
         registrar.put(*record)
     registrar.put(*last, durable)

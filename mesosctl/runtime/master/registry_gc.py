@@ -28,8 +28,10 @@ class RegistryGc:
         # Schedule the next collection first, so that an exception in this one does not stop all later ones.
         self.start()
 
-        unreachable = {name: agent.since.nanoseconds / 1e9 for name, agent in self._state.unreachable.items()}
-        for agent_id in self._select_agents_to_delete(unreachable):
+        unreachable_since = {
+            unreachable_id: agent.since.nanoseconds / 1e9 for unreachable_id, agent in self._state.unreachable.items()
+        }
+        for agent_id in self._select_agents_to_delete(unreachable_since):
             self._agents.forget(agent_id)
         for agent_id in self._select_agents_to_delete(self._state.gone):
             self._draining.forget(agent_id)
@@ -44,7 +46,6 @@ class RegistryGc:
         excess_count = max(0, len(oldest_first) - options.registry_max_agent_count)
         earliest = self._state.clock.now() - options.registry_max_agent_age
         expired = (agent_id for agent_id in oldest_first[excess_count:] if since[agent_id] < earliest)
-        # A deactivated or drained agent does not expire, so that it stays so however long the repair of its host takes.
-        return oldest_first[:excess_count] + [
-            agent_id for agent_id in expired if not self._draining.is_restricted(agent_id)
-        ]
+        # A deactivated or drained agent does not expire. It would return as an active agent after a long repair.
+        unrestricted = [agent_id for agent_id in expired if not self._draining.is_restricted(agent_id)]
+        return oldest_first[:excess_count] + unrestricted

@@ -49,9 +49,8 @@ class Reservations:
         except ResourcesError as error:
             raise Refusal(400, str(error)) from None
 
-        self._rescind_offers_containing(
-            agent, sum((conversion.consumed for conversion in resource_conversions), NOTHING)
-        )
+        consumed = sum((conversion.consumed for conversion in resource_conversions), NOTHING)
+        self._rescind_offers_containing(agent, consumed)
         try:
             self._state.allocator.update_available(agent.id, resource_conversions)
         except ResourcesError as error:

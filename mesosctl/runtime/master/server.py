@@ -212,9 +212,13 @@ class Server:
             # sending that agent's id.
             known_agent = self.master.find_known_agent(agent.id.value) if agent.id else None
             if known_agent and peer == known_agent.ip and not ip_address(known_agent.ip).is_loopback:
-                # This is the same machine, which may have been renamed.
+                # This is the same machine, which may have been renamed. So its old name is not checked.
                 known_agent = None
-            for hostname in (agent.hostname, *([known_agent.info.hostname] if known_agent else [])):
+
+            hostnames = [agent.hostname]
+            if known_agent:
+                hostnames.append(known_agent.info.hostname)
+            for hostname in hostnames:
                 if hostname.lower() != permit.login.host.lower():
                     raise permit.make_refusal(f"register as '{hostname}', only as '{permit.login.host}'")
 

@@ -140,7 +140,8 @@ class State:
     def connect(self, agent: RegisteredAgent, stream: str) -> None:
         """Record that the agent is connected on this stream, and index it by stream and by address."""
         agent.stream = stream
-        self.agents_by_stream[stream] = self.agents_by_pid[agent.pid] = agent
+        self.agents_by_stream[stream] = agent
+        self.agents_by_pid[agent.pid] = agent
 
     def disconnect(self, agent: RegisteredAgent) -> None:
         """Forget the agent's stream, which has ended or is being replaced."""

@@ -84,9 +84,8 @@ class MasterTasks:
         self._state.send_status_update(framework, status)
         task = agent.tasks.get((framework.id, status.task_id.value))
         if task is not None:
-            self.record(
-                task, status, _adjust_for_draining(message.latest, framework, agent) if message.latest else status
-            )
+            latest = _adjust_for_draining(message.latest, framework, agent) if message.latest else status
+            self.record(task, status, latest)
 
     def record(self, task: MasterTask, status: TaskStatus, latest: TaskStatus, *, recover: bool = True) -> None:
         """Record a task's status, and free its resources if it has just ended or become unreachable.
@@ -95,7 +94,8 @@ class MasterTasks:
         it because an agent sends the next update only after an acknowledgement. Pass `recover=False` if the agent is no
         longer in the allocator.
         """
-        was_running, previous_state = not task.ended, task.state
+        was_running = not task.ended
+        previous_state = task.state
         if was_running:
             task.state = latest.state
 
@@ -175,7 +175,9 @@ class MasterTasks:
             self._state.send_to_agent(agent, agent_protocol.ShutdownExecutor(framework.framework_id, call.executor_id))
 
     def _count(self, what: str, *, is_valid: bool) -> None:
-        self._state.counters[f"{'valid' if is_valid else 'invalid'}_{what}s"] += 1
+        """Count a message for the metrics, under a name such as `valid_status_updates`."""
+        validity = "valid" if is_valid else "invalid"
+        self._state.counters[f"{validity}_{what}s"] += 1
 
     def count_end(self, framework: Framework, status: TaskStatus) -> None:
         """Count a task's final status in the metrics. This is also used for tasks that were never launched."""
@@ -198,10 +200,6 @@ def _adjust_for_draining(status: TaskStatus, framework: Framework, agent: Regist
         return status
 
     reports_gone = agent.drain.config.mark_gone and framework.can(Capability.PARTITION_AWARE)
-    return msgspec.structs.replace(
-        status,
-        state=TaskState.TASK_GONE_BY_OPERATOR
-        if reports_gone and status.state is TaskState.TASK_KILLED
-        else status.state,
-        reason=TaskStatus.Reason.REASON_AGENT_DRAINING,
-    )
+    becomes_gone = reports_gone and status.state is TaskState.TASK_KILLED
+    state = TaskState.TASK_GONE_BY_OPERATOR if becomes_gone else status.state
+    return msgspec.structs.replace(status, state=state, reason=TaskStatus.Reason.REASON_AGENT_DRAINING)
