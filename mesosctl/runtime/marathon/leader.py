@@ -43,8 +43,9 @@ class MarathonLeadership:
         Marathon is the only one. `session_timeout` is in seconds.
         """
         self.own = str(own)
+        """This Marathon's own address, as host:port."""
         self.ready = False
-        """Whether this Marathon leads and has loaded the store. `program` sets this."""
+        """Whether this Marathon leads and has loaded its stored state. The main program sets this."""
         self.election: Election | None = None
         if zookeeper:
             election_url = msgspec.structs.replace(zookeeper, path=f"{zookeeper.path}/leader")
@@ -55,21 +56,25 @@ class MarathonLeadership:
 
     @property
     def elected(self) -> bool:
+        """Whether this Marathon has won the election and its lease from ZooKeeper is still valid, or is the only
+        one.
+        """
         return self.election is None or (self.election.leads and self.election.valid)
 
     @property
     def serves(self) -> bool:
         """Whether this Marathon may answer requests for the cluster.
 
-        `ready` alone is not enough: a leader that was frozen, and replaced meanwhile, is still `ready` when it wakes
-        up.
+        `ready` alone is not enough. A leader that was frozen, and was replaced meanwhile, still has `ready` set when it
+        wakes up.
         """
         return self.ready and self.elected
 
     async def wait_until_certain(self) -> None:
         """Wait for as long as another Marathon might be the leader.
 
-        This returns when ZooKeeper confirms that this one leads. If it does not, `hold` ends the program.
+        This returns when ZooKeeper confirms that this Marathon leads. If the leadership turns out to be lost, it never
+        returns, and the error from `hold` ends the program.
         """
         while not self.elected:
             await asyncio.sleep(_DOUBT_SECONDS)

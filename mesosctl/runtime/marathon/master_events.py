@@ -1,7 +1,7 @@
 """Receives the events of the Mesos master, such as offers and status updates, and passes them to Marathon's core.
 
-This is the inbound half of Marathon's connection to the master. The calls with which the core responds go out through
-`effects`.
+The core is the part that decides what to run. This module is the inbound half of Marathon's connection to the master.
+The calls with which the core responds go out through the module `effects`.
 """
 
 from __future__ import annotations
@@ -28,8 +28,9 @@ log = logging.getLogger(__name__)
 async def forward_master_events(scheduler: Scheduler, marathon: Marathon, context: Context) -> None:
     """Handle the master's events one by one, forever.
 
-    Most go to the core. Two kinds of framework messages are special: an agent's question about which Docker images to
-    keep, and the master's news about an agent. All other messages are published on the event bus.
+    Most go to the core. Two kinds of framework messages are special, and are recognized by a reserved executor id: an
+    agent's question about which Docker images to keep, and the master's description of an agent. All other messages are
+    published on the event bus.
 
     Raises AbortedError if the master has removed this framework, and RefusedError if it refuses the subscription.
     """
@@ -70,6 +71,7 @@ async def forward_master_events(scheduler: Scheduler, marathon: Marathon, contex
                 log.warning("Failure of agent %s, executor %s", agent_id, executor_id)
             case Event.Error(message=message):
                 log.error("Error from the master: %s", message)
+        # Let other tasks run now and then, even if events keep coming without a pause.
         await turns.give_way()
 
 

@@ -1,7 +1,7 @@
 """Converts Marathon's command-line flags into the settings that its parts need.
 
-These are the `Options` of the core, the `Setup` with which app definitions are validated, and the FrameworkInfo and
-credential with which Marathon registers at the Mesos master.
+These are the `Options` of the core (the part that decides what to run), the `Setup` with which app definitions are
+validated, and the FrameworkInfo and credential with which Marathon registers at the Mesos master.
 """
 
 from __future__ import annotations
@@ -37,14 +37,17 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     env_vars_prefix: str = ""
     executor: str = "//cmd"
     task_user: str | None = None
-    """The default user of tasks. It is set in each task, because the master keeps the user with which the framework
+    """The default Unix user of tasks.
+
+    It is set in each task, and not in the FrameworkInfo, because the master keeps the user with which the framework
     first registered.
     """
     group_users: bool = False
+    """Whether the apps of each top-level group run as a Unix user of their own."""
     decline_seconds: float = 120.0
     """How long declined resources are not offered again."""
     revive_seconds: float | None = None
-    """The minimum time between two REVIVE calls. If it is None, `Revives` sets the pace."""
+    """The minimum time between two REVIVE calls. If it is None, Marathon adapts the pace to their cost."""
     launch_timeout: float = 300.0
     """How long a task may be staging before it is killed (`--task_launch_timeout`)."""
     confirm_timeout: float = 300.0
@@ -58,6 +61,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     kill_chunk: int = 100
     """How many kills may be in progress at a time."""
     kill_retry: float = 30.0
+    """The time after which an unanswered kill is repeated."""
     max_deployments: int = 100
     max_instances_per_offer: int | None = None
     """How many instances are launched from one offer at most. None means as many as fit."""
@@ -72,6 +76,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     local_port_max: int = 20000
     """One more than the highest service port that is assigned."""
     apache_mesos: bool = False
+    """Whether the agents are those of Apache Mesos, and not this project's."""
     limits: ServerLimits = ServerLimits()
 
     @property
@@ -126,9 +131,11 @@ def make_validation_setup(flags: MarathonFlags) -> Setup:
         features=flags.features,
         role=role,
         apache_mesos=flags.apache_mesos,
+        # Reserving resources for persistent volumes needs a role and a principal.
         reserves=role != "*" and flags.mesos_authentication_principal is not None,
         secrets=flags.secret_keys is not None,
         limits=flags.limits,
+        # This release can restore apps from a backup.
         restores_apps=True,
     )
 
@@ -156,6 +163,7 @@ def make_framework_info(flags: MarathonFlags, own: str, framework_id: str | None
         principal=flags.mesos_authentication_principal,
         webui_url=flags.webui_url or f"{scheme}://{own}",
         capabilities=tuple(FrameworkInfo.Capability(type=kind) for kind in capabilities),
+        # These labels ask for the agents' questions about needed Docker images, and the master's news about agents.
         labels=Labels((needed_images.LABEL, agent_news.LABEL)),
     )
 

@@ -1,7 +1,8 @@
 """Sends the health, readiness and port checks that Marathon itself makes on tasks.
 
-A "probe" is one attempt of such a check: one HTTP(S) request or one TCP connection. The core decides when to probe and
-what the result means. This module limits how many probes run at once, and shares that limit fairly among the apps.
+A "probe" is one attempt of such a check: one HTTP(S) request or one TCP connection. Marathon's core decides when to
+probe and what the result means. This module limits how many probes run at once, and shares that limit fairly among the
+apps.
 """
 
 from __future__ import annotations
@@ -39,10 +40,11 @@ class Prober:
     def __init__(self, at_once: int = 256) -> None:
         """Allow `at_once` probes at a time. The limit matters for a new leader, which has to probe all tasks."""
         self._slots: FairShare[tuple[Probe, ProbeCallback]] = FairShare(at_once)
+        """The waiting probes. It hands one out whenever one of the `at_once` slots is free."""
 
     async def __aenter__(self) -> Self:
-        # Do not verify certificates. Those of tasks are seldom signed by a CA, and a check asks whether a task answers,
-        # not who it is.
+        # Do not verify certificates. The certificates of tasks are seldom signed by a CA, and a check asks whether a
+        # task answers, not who it is.
         connector = aiohttp.TCPConnector(ssl=False, limit=0, force_close=True)
         self._session = aiohttp.ClientSession(connector=connector, cookie_jar=aiohttp.DummyCookieJar())
         self._running: set[asyncio.Task[None]] = set()
@@ -54,7 +56,7 @@ class Prober:
         await self._session.close()
 
     def start(self, probe: Probe, found: ProbeCallback) -> None:
-        """Queue a probe. Once it has been sent, `found` is called with the result within the probe's timeout."""
+        """Queue a probe. `on_result` gets its result at most `probe.timeout` seconds after the probe is sent."""
         self._slots.add(probe.app_id, (probe, found))
         self._start_waiting_probes()
 
@@ -72,7 +74,7 @@ class Prober:
             self._start_waiting_probes()
 
     async def _run_probe(self, probe: Probe, found: ProbeCallback) -> None:
-        """Send one probe, and call `found` with its result. Every error becomes a failed result."""
+        """Send one probe, and call `on_result` with its result. Every error becomes a failed result."""
         try:
             async with asyncio.timeout(probe.timeout):
                 result = await (_probe_tcp(probe) if probe.protocol == "TCP" else self._probe_http(probe))
@@ -81,7 +83,7 @@ class Prober:
         except (OSError, aiohttp.ClientError, ValueError) as error:
             refused = isinstance(error, ConnectionRefusedError)
             result = ProbeResult(connected=False, cause=_describe_probe_error(probe, error), refused=refused)
-        # Always report a result, because the next probe of this check is sent only after one.
+        # Always report a result, because the next probe of this check is sent only after a result has arrived.
         except Exception as error:
             log.exception("A probe of %s has ended unexpectedly", probe.app_id)
             result = ProbeResult(connected=False, cause=f"Unexpected error: {error!r}")

@@ -1,8 +1,11 @@
 """Marathon's main program, which builds its parts from the flags and runs them.
 
-Every Marathon serves the REST API and takes part in the leader election. One that does not lead forwards requests to
-the leader. Once elected, it loads the stored state, subscribes to the Mesos master, and starts the core, which keeps
-the apps running.
+Every Marathon serves the REST API and takes part in the leader election. A Marathon that does not lead forwards
+requests to the leader. Once elected, it loads the stored state, subscribes to the Mesos master, and starts the "core"
+(the class `Marathon`), which keeps the apps running.
+
+The core does no I/O, and acts through `Effects`. The `Writer` stores its state, and `writer.archive` has what is
+stored. `Context` holds the parts that the API's handlers use.
 """
 
 from __future__ import annotations

@@ -16,7 +16,8 @@ _FIX = "`mesosctl bootstrap` writes it again"
 def read_keys(path: str) -> list[bytes]:
     """Return the keys in the file. Raises UnavailableSecretError if it is missing or damaged.
 
-    This is called for each use. A new key therefore needs no restart, and a lost file stops only what needs a secret.
+    The file is read each time that the keys are needed. A new key therefore needs no restart, and a lost file makes
+    only those operations fail that need a secret.
     """
     try:
         keys = Path(path).read_bytes().split()

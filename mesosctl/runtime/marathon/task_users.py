@@ -24,14 +24,15 @@ class TaskUsers(NamedTuple):
     def default(self, id: str) -> str | None:
         """Return the account for the app or pod with this id, or None if `--task_user` is not set.
 
-        Apps outside any group use the shared account, because there may be thousands of them.
+        Apps outside any group use the shared account. There may be thousands of them, too many for an account each.
         """
         return (self.find_group_account(id) if id.count("/") > 1 else None) or self.shared
 
     def find_group_account(self, id: str) -> str | None:
         """Return the account of the top-level group in `id`, or None if groups have no accounts.
 
-        If the name would be too long, or the group's name has a dot, it is shortened and gets a digest as a suffix.
+        If the account's name would be too long, or the group's name has a dot, the name is cut to fit, its dots become
+        dashes, and it gets a digest as a suffix.
         """
         if not (self.by_group and self.shared):
             return None

@@ -1,7 +1,7 @@
 """Builds the TLS settings for Marathon's own ports, and for the requests that it forwards to the leading Marathon.
 
-The key and certificates come from the Java keystore in `--ssl_keystore_path`. Without one, Marathon uses those that it
-presents to the Mesos masters (`LIBPROCESS_SSL_CERT_FILE`).
+The key and certificates come from the Java keystore in `--ssl_keystore_path`. Without a keystore, Marathon uses the key
+and certificate that it presents to the Mesos masters (`LIBPROCESS_SSL_CERT_FILE`).
 """
 
 from __future__ import annotations

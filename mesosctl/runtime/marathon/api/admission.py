@@ -112,7 +112,8 @@ class TreeAdmission:
                 planned, force=self._force, by=get_caller_name(self._request)
             )
 
-        log_now(self._request)  # the change is made even if the client does not wait for the answer
+        # Write the audit log's line now, because the change is made even if the client does not wait for the answer.
+        log_now(self._request)
         await self._context.writer.flush()
         return Deployed(deployment, draft.written)
 
@@ -132,6 +133,7 @@ class TreeAdmission:
     async def rehearse(self, root: Group, edits: Sequence[Edit], review: ChangeReview) -> Rehearsed:
         """Do a dry run of `deploy` on the tree `root`, and record every refusal in `review` instead of raising it."""
         permitted_edits = [edit for edit in edits if self._passes(partial(self._require_own, [edit]), review, edit.id)]
+        # A refusal can be attributed to an id only if there is a single edit.
         only_id = edits[0].id if len(edits) == 1 else ""
 
         async with self._lock_changes():
@@ -190,8 +192,9 @@ class TreeAdmission:
     async def _prepare_change(self, edits: Sequence[Edit]) -> _Prepared:
         """Validate and plan the edits on top of the current tree, in another thread.
 
-        A cancellation or a kill can change the tree while the thread works. The thread's result or error is then out of
-        date, so the work is done again on the event loop, where nothing can interfere.
+        Cancelling a deployment or killing tasks takes no lock, and can change the tree while the thread works. The
+        thread's result or error is then out of date, so the work is done again on the event loop, where nothing can
+        interfere.
         """
         self._require_own(edits)
         root = self._context.marathon.root
@@ -248,7 +251,7 @@ class TreeAdmission:
         return TreeDraft(root, self._context.setup, self._context.archive, self._context.flags.max_apps)
 
     def _complete_tree(self, old: Group, drafted: Group) -> Group:
-        """Check a drafted tree, and return it with service ports and with the marks of apps that must not run as root.
+        """Check a drafted tree, assign its service ports, mark the apps that must not run as root, and return it.
 
         Everything that differs from the old tree must belong to the caller. The limits are checked early, because they
         bound the work of all later checks.
@@ -263,7 +266,8 @@ class TreeAdmission:
     def _build_state_checks(self, old: Group, new: Group, edits: Sequence[Edit]) -> list[_Check]:
         """Return the checks that the needed secrets exist, and that the caller may override running deployments.
 
-        They depend on more of Marathon's state than the tree, so nothing may happen between them and the change.
+        These checks depend on other state of Marathon than the tree. They must therefore run right before the change,
+        with no `await` in between.
         """
         changed, restart_ids = find_touched_specs(old, new), _find_restart_ids(edits)
         specs_to_launch = [find_spec(new, id) for id in restart_ids]
@@ -295,10 +299,10 @@ class TreeAdmission:
         return [*checks, partial(self._require_free_names, old, new)]
 
     def _require_free_names(self, old: Group, new: Group) -> None:
-        """Raise ValidationError if the change causes a conflict over the ingress's routes or over DNS names.
+        """Raise ValidationError if the change causes a conflict over the ingress's host names and ports, or DNS names.
 
-        In a cluster without an ingress, or without DNS names, the matching check is skipped for admins: another system
-        with other rules may serve the names there.
+        The ingress is the cluster's own load balancer. In a cluster without an ingress, or without its own DNS names,
+        the matching check is skipped for admins: another system with other rules may serve the names there.
         """
         login, marathon = get_non_admin_login(self._request), self._context.marathon
         is_own = login.covers if login else lambda _: True
@@ -362,8 +366,9 @@ class TreeAdmission:
 async def _prepare_in_thread(prepare: Callable[[], _Prepared]) -> _Prepared:
     """Call `prepare` in another thread, and return its result.
 
-    The event loop is deliberately blocked for up to `TURN_SECONDS`, which is enough for most changes. A running loop
-    would compete with the thread for the GIL, and would come back to this request only after all its other work.
+    The event loop is deliberately blocked for up to `TURN_SECONDS` (a few milliseconds), which is enough for most
+    changes. A running loop would compete with the thread for the GIL, and would come back to this request only after
+    all its other work.
     """
     future = _PLANNER.submit(prepare)
     futures.wait([future], TURN_SECONDS)

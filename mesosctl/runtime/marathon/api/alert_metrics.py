@@ -102,7 +102,7 @@ def find_job_conditions(job: JobSpec, state: JobState, now: float) -> Iterator[A
     if job.schedule and state.missed:
         last_missed = state.missed[0]
         launch_times = (run.tasks[0].staged_at for run in (*state.active, *state.finished) if run.tasks)
-        # A later run clears the alert, but only `SHOWN_SECONDS` after its launch.
+        # A later run clears the alert, but only `MIN_REPORTED_SECONDS` after its launch.
         if not any(last_missed.planned_at < launched_at <= now - SHOWN_SECONDS for launched_at in launch_times):
             yield AlertCondition("job.missing", last_missed.reason)
 
@@ -110,8 +110,8 @@ def find_job_conditions(job: JobSpec, state: JobState, now: float) -> Iterator[A
 def _find_failing_run(state: JobState, now: float) -> Run | None:
     """Return the run that makes a job count as failing, or None.
 
-    That is the last finished run if it failed, or any run that failed within `SHOWN_SECONDS`. With the restart policy
-    ON_FAILURE a run may never finish, so an active run whose tasks keep failing counts too.
+    That is the last finished run if it failed, or any run that failed within `MIN_REPORTED_SECONDS`. With the restart
+    policy ON_FAILURE a run may never finish, so an active run whose tasks keep failing counts too.
     """
     for run in state.active:
         if sum(task.ended for task in run.tasks) >= CRASHES:
@@ -124,7 +124,10 @@ def _find_failing_run(state: JobState, now: float) -> Run | None:
 
 
 def add_conditions(exposition: Exposition, conditions: Iterator[AlertCondition], **labels: str) -> None:
-    """Add a gauge sample with these labels for each condition. A reason is shortened and put on one line."""
+    """Add a gauge sample with these labels for each condition. A reason is shortened and put on one line.
+
+    `exposition` collects the samples of one scrape.
+    """
     for metric, reason, value in conditions:
         reason_label = {"reason": " ".join(reason[:_LONGEST_REASON].split())} if reason else {}
         exposition.add(

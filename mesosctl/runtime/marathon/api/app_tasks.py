@@ -31,6 +31,7 @@ from mesosctl.runtime.marathon.api.views import Json, list_visible_instances, re
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, collect_apps, find_group
 
+# Inside `AppTasks`, `list` means its method, so annotations there use these aliases.
 Apps = list[App]
 Instances = list[Instance]
 Views = list[Json]
@@ -45,6 +46,8 @@ class AppTasks:
         if prefers_plain_text(request):
             return await make_task_table_response(self._context.marathon, self._select_apps(id))
 
+        # `Later` is a lazy list, which is rendered while the response is encoded. Concurrent requests share the
+        # response.
         def view() -> object:
             return {"tasks": Later(partial(render_task, self._context.marathon), self._select_instances(id))}
 
@@ -78,6 +81,7 @@ class AppTasks:
         if scale and wipe:
             raise ApiError(400, "You cannot use scale and wipe at the same time.")
 
+        # `TreeAdmission` checks that the caller may change these apps.
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
         return make_deployment_response(request, deployment) if deployment else make_json_response(request, killed_view)

@@ -1,8 +1,11 @@
 """The handlers of `/v2/apps` and the paths below it, which list, create, change, restart and delete apps.
 
-This is part of Marathon's REST API. Changes are checked and carried out by `admission.py`, and the handlers for an
-app's tasks are in `app_tasks.py`. When reading, an id that ends with `/*` means all apps of that group and of the
-groups below it. The query parameter `embed` chooses optional parts of an app's JSON, such as its tasks.
+This is part of Marathon's REST API. The handlers for an app's tasks are in `app_tasks.py`. A handler describes a change
+as an `Edit`, which `TreeAdmission` checks and carries out.
+
+When reading, an id that ends with `/*` means all apps of that group and of the groups below it. The query parameter
+`embed` chooses optional parts of an app's JSON, such as its tasks. A long list is a `Later`, which is rendered while
+the response is encoded. `context.archive` has the stored versions of apps.
 """
 
 from __future__ import annotations
@@ -61,6 +64,8 @@ class Apps:
         }
         app_handlers = {"GET": self.show, "PUT": self.replace, "PATCH": self.patch, "DELETE": self.delete}
 
+        # Each pattern matches the rest of the path, and its groups become the handler's arguments. If a path is
+        # ambiguous, such as that of an app named /shop/tasks, `exists` prefers the reading with an existing app.
         return make_routes_below(
             PATH,
             [

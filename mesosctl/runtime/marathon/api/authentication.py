@@ -49,6 +49,7 @@ def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
             claim.isascii() and claim and any(hmac.compare_digest(claim, _sign_address(address, key)) for key in keys)
         )
         if has_valid_signature:
+            # Put the real client's address into the audit log, and not that of the forwarding Marathon.
             describe(request, address=address)
         else:
             address = request.remote or ""
@@ -60,7 +61,7 @@ def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
 
 
 def get_signed_client_address(request: web.Request) -> str:
-    """Return the value to send in the header `CLIENT` when this request is forwarded to the leader."""
+    """Return the value to send in `X-Marathon-Client` when this request is forwarded to the leader."""
     return str(request.get(_SIGNED_ADDRESS, ""))
 
 

@@ -34,8 +34,8 @@ async def warn_of_unknown_fields(request: web.Request, response: web.StreamRespo
 def adapt_json_for_client(request: web.Request, json: bytes) -> bytes:
     """Return encoded JSON, without the `resourceLimits` of apps if the client is marathon-python.
 
-    That library fails on a list of apps if a single one has a field that it does not know. It is recognized by its
-    headers. The field is kept for pods, and if the query asks for it, as in `?embed=resourceLimits`.
+    That library fails on a list of apps if a single app has a field that the library does not know. The library is
+    recognized by its headers. The field is kept for pods, and if the query asks for it, as in `?embed=resourceLimits`.
     """
     headers = request.headers
     is_marathon_python = headers.get(hdrs.USER_AGENT, "").startswith("python-requests/") and (

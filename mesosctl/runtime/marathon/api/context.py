@@ -50,7 +50,10 @@ T = TypeVar("T")
 LIMITS = web.AppKey("limits", ServerLimits)
 DEPLOYMENT_HEADER = "Marathon-Deployment-Id"
 _LONG_BYTES = 2**14
-"""From this size on, a request is processed in another thread. It is about a hundred apps, or 15 ms of validation."""
+"""From this size of its body on, a request is processed in another thread.
+
+It is about a hundred apps, or 15 ms of validation.
+"""
 _MAX_DIGITS = 18
 _MOST_WARNINGS = 10
 _encode = msgspec.json.Encoder().encode
@@ -64,9 +67,13 @@ class Context:
     flags: MarathonFlags
     leadership: MarathonLeadership
     bus: Bus
+    """The event bus, for `/v2/events`."""
     writer: Writer
+    """Writes Marathon's state to its store."""
     callbacks: Callbacks
+    """Posts the events to webhooks."""
     traffic: Traffic = field(default_factory=Traffic)
+    """Counts the requests and their bytes, for the metrics."""
     core: Marathon | None = None
     """The object that holds all apps and decides what to run. It is None while another Marathon is the leader."""
     master: LeadingMaster | None = None
@@ -92,10 +99,12 @@ class Context:
 
     @property
     def task_users(self) -> TaskUsers:
+        """The rules for which Unix user runs an app's tasks."""
         return TaskUsers(self.flags.task_user, self.flags.group_users)
 
     @property
     def archive(self) -> Archive:
+        """What the store holds, including the earlier versions of apps, pods and groups."""
         return self.writer.archive
 
 
