@@ -84,7 +84,9 @@ class MarathonLeadership:
         """The leader's host:port, or None if it is not known."""
         if self.election is None:
             return self.own
-        return _format_address(self.election.leader) if self.election.leader and self.election.valid else None
+        if self.election.leader and self.election.valid:
+            return _format_address(self.election.leader)
+        return None
 
     async def wait(self) -> None:
         """Wait until this Marathon is elected."""

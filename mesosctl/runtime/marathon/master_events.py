@@ -85,10 +85,11 @@ async def _handle_subscribed(event: Event.Subscribed, scheduler: Scheduler, cont
 
     This waits for the id to be stored, so that no task is launched under an id that a restart would forget.
     """
-    writer, framework_id = context.writer, event.framework_id.value
+    writer = context.writer  # writes to Marathon's store; its `archive` has what is stored
+    framework_id = event.framework_id.value
     is_new = writer.archive.framework_id != framework_id
     if is_new:
-        writer.write(writer.archive.set_framework_id(framework_id), lambda: None)
+        writer.write(writer.archive.set_framework_id(framework_id), then=lambda: None)
         await writer.flush()
 
     master = event.master_info

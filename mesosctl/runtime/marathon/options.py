@@ -87,12 +87,20 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
 def make_core_options(flags: MarathonFlags) -> Options:
     """Return the settings of the core, with the flags' milliseconds converted to seconds."""
     role = flags.mesos_role or "*"
-    roles_from_behavior = {"unreserved": "*", "reserved": role}.get(
-        flags.accepted_resource_roles_default_behavior or "", ""
-    )
+    # The flag that lists the roles takes precedence over the one that only names a behaviour.
+    roles_by_behavior = {"unreserved": "*", "reserved": role}
+    roles_from_behavior = roles_by_behavior.get(flags.accepted_resource_roles_default_behavior or "", "")
     roles = (flags.default_accepted_resource_roles or roles_from_behavior).split(",")
 
-    max_instances, revive_interval = flags.max_instances_per_offer, flags.min_revive_offers_interval
+    max_instances = flags.max_instances_per_offer
+    if max_instances is None:
+        max_instances = flags.max_tasks_per_offer  # the flag's older name
+
+    maintenance = flags.maintenance_mode
+    if maintenance is None:
+        maintenance = "maintenance_mode" in flags.features
+
+    revive_interval = flags.min_revive_offers_interval
     return Options(
         role=role,
         principal=flags.mesos_authentication_principal,
@@ -112,9 +120,9 @@ def make_core_options(flags: MarathonFlags) -> Options:
         kill_chunk=flags.kill_chunk_size,
         kill_retry=flags.kill_retry_timeout / 1000,
         max_deployments=flags.max_running_deployments,
-        max_instances_per_offer=flags.max_tasks_per_offer if max_instances is None else max_instances,
+        max_instances_per_offer=max_instances,
         gpu_policy=flags.gpu_scheduling_behavior,
-        maintenance="maintenance_mode" in flags.features if flags.maintenance_mode is None else flags.maintenance_mode,
+        maintenance=maintenance,
         draining_seconds=flags.draining_seconds,
         local_port_min=flags.local_port_min,
         local_port_max=flags.local_port_max,

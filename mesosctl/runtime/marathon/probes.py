@@ -51,21 +51,22 @@ class Prober:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        for probe in self._running:
-            probe.cancel()
+        for task in self._running:
+            task.cancel()
         await self._session.close()
 
-    def start(self, probe: Probe, found: ProbeCallback) -> None:
+    def start(self, probe: Probe, on_result: ProbeCallback) -> None:
         """Queue a probe. `on_result` gets its result at most `probe.timeout` seconds after the probe is sent."""
-        self._slots.add(probe.app_id, (probe, found))
+        self._slots.add(probe.app_id, (probe, on_result))
         self._start_waiting_probes()
 
     def _start_waiting_probes(self) -> None:
         # The core's timers keep asking for probes until the program ends, even after the session is closed.
-        while not self._session.closed and (turn := self._slots.take()):
-            task = start_one_off(self._run_probe(*turn))
+        while not self._session.closed and (queued := self._slots.take()):
+            probe, on_result = queued
+            task = start_one_off(self._run_probe(probe, on_result))
             self._running.add(task)
-            task.add_done_callback(partial(self._on_probe_done, turn[0]))
+            task.add_done_callback(partial(self._on_probe_done, probe))
 
     def _on_probe_done(self, probe: Probe, task: asyncio.Task[None]) -> None:
         self._running.discard(task)
@@ -73,7 +74,7 @@ class Prober:
         if not task.cancelled():
             self._start_waiting_probes()
 
-    async def _run_probe(self, probe: Probe, found: ProbeCallback) -> None:
+    async def _run_probe(self, probe: Probe, on_result: ProbeCallback) -> None:
         """Send one probe, and call `on_result` with its result. Every error becomes a failed result."""
         try:
             async with asyncio.timeout(probe.timeout):
@@ -87,7 +88,7 @@ class Prober:
         except Exception as error:
             log.exception("A probe of %s has ended unexpectedly", probe.app_id)
             result = ProbeResult(connected=False, cause=f"Unexpected error: {error!r}")
-        found(probe, result)
+        on_result(probe, result)
 
     async def _probe_http(self, probe: Probe) -> ProbeResult:
         """Send a GET request without following redirects. The body is read only for a readiness check."""

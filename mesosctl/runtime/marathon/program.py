@@ -58,8 +58,13 @@ from mesosctl.runtime.tls import Tls, has_certificate, load_client_tls
 PROGRAM = "marathon"
 log = logging.getLogger(PROGRAM)
 
-ZOOKEEPER_FAILED, LOST_LEADERSHIP, REFUSED_BY_MASTER, FAILED, UNKNOWN_FLAG = 101, 103, 106, 107, 112
-"""Marathon's exit statuses."""
+# Marathon's exit statuses.
+ZOOKEEPER_FAILED = 101
+LOST_LEADERSHIP = 103
+REFUSED_BY_MASTER = 106
+FAILED = 107
+UNKNOWN_FLAG = 112
+
 _REMOVED = "removed"
 """Part of the master's error message to a framework that was torn down, or was disconnected for too long."""
 
@@ -88,8 +93,8 @@ async def run(flags: MarathonFlags) -> None:
         log.info("Marathon is listening on %s", leadership.own)
 
         stop = asyncio.Event()
-        for number in (signal.SIGTERM, signal.SIGINT):
-            asyncio.get_running_loop().add_signal_handler(number, stop.set)
+        for signal_number in (signal.SIGTERM, signal.SIGINT):
+            asyncio.get_running_loop().add_signal_handler(signal_number, stop.set)
 
         parts: list[Coroutine[Any, Any, object]] = [stop.wait(), _lead_when_elected(context)]
         if leadership.election:
@@ -117,8 +122,8 @@ async def _lead_when_elected(context: Context) -> None:
             info,
             credential=load_credential(flags),
             tls=load_client_tls(os.environ),
-            acknowledge=False,
-            guard=leadership.wait_until_certain,
+            acknowledge=False,  # The core acknowledges each status update itself.
+            guard=leadership.wait_until_certain,  # Send nothing while another Marathon might lead.
         )
 
         effects = Effects(scheduler, writer, context.bus, prober)
@@ -141,8 +146,9 @@ async def _lead_when_elected(context: Context) -> None:
                 forward_master_events(scheduler, marathon, context),
             ]
             if flags.event_subscriber == HTTP_CALLBACK:
-                urls = [url.strip() for url in (flags.http_endpoints or "").split(",") if url.strip()]
-                parts.append(context.callbacks.run([*dict.fromkeys([*urls, *writer.archive.subscribers])]))
+                flag_urls = [url.strip() for url in (flags.http_endpoints or "").split(",") if url.strip()]
+                unique_urls = list(dict.fromkeys([*flag_urls, *writer.archive.subscribers]))
+                parts.append(context.callbacks.run(unique_urls))
             await run_until_one_ends(parts)
         except AbortedError as error:
             if _REMOVED in str(error):
@@ -157,7 +163,8 @@ async def _forget_framework(writer: Writer) -> None:
 
     The master has removed the old framework, and its tasks have ended with it.
     """
-    writer.write(writer.archive.set_framework_id(None), lambda: None)
+    writer.write(writer.archive.set_framework_id(None), then=lambda: None)
+    # The writer's loop has ended with the other parts, so run it again until this write is stored.
     await run_until_one_ends([writer.run(), writer.flush()])
 
 
@@ -213,12 +220,14 @@ def _load_tls(flags: MarathonFlags) -> Tls | None:
 
 def _create_proxy(flags: MarathonFlags, leadership: MarathonLeadership, tls: Tls | None) -> Proxy:
     """Return the proxy that forwards requests to the leader."""
+    # `plain_too` means that one port accepts both TLS and plain HTTP.
+    client_settings = tls.client if tls and (tls.plain_too or not flags.http) else None
     return Proxy(
         leadership,
-        "http" if flags.http else "https",
-        flags.leader_proxy_connection_timeout / 1000,
-        flags.leader_proxy_read_timeout / 1000,
-        tls.client if tls and (tls.plain_too or not flags.http) else None,
+        scheme="http" if flags.http else "https",
+        connect_timeout=flags.leader_proxy_connection_timeout / 1000,
+        read_timeout=flags.leader_proxy_read_timeout / 1000,
+        tls=client_settings,
     )
 
 
@@ -269,6 +278,6 @@ DAEMON = Daemon(
         Failure((DeposedError, KazooException, PermissionError), "Cannot store state: {!r}", ZOOKEEPER_FAILED),
         Failure((OSError, ValueError, msgspec.MsgspecError), "Cannot start: {}", FAILED),
     ),
-    UNKNOWN_FLAG,
+    bad_flags_status=UNKNOWN_FLAG,
 )
 """The description of this program for the common launcher, with the message and exit status for each error."""

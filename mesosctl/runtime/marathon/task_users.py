@@ -26,7 +26,9 @@ class TaskUsers(NamedTuple):
 
         Apps outside any group use the shared account. There may be thousands of them, too many for an account each.
         """
-        return (self.find_group_account(id) if id.count("/") > 1 else None) or self.shared
+        is_in_group = id.count("/") > 1
+        group_account = self.find_group_account(id) if is_in_group else None
+        return group_account or self.shared
 
     def find_group_account(self, id: str) -> str | None:
         """Return the account of the top-level group in `id`, or None if groups have no accounts.
@@ -37,7 +39,7 @@ class TaskUsers(NamedTuple):
         if not (self.by_group and self.shared):
             return None
 
-        group = id.split("/")[1]
+        group = id.split("/")[1]  # "shop" for /shop/web
         name = f"{self.shared}-{group}"
         if len(name) <= _LONGEST_NAME and "." not in group:
             return name

@@ -26,15 +26,19 @@ def load_marathon_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> t
     allows TLS and plain HTTP on the same port.
     """
     environment_client = tls.load_client_tls(environment)
+    # With LIBPROCESS_SSL_SUPPORT_DOWNGRADE, plain HTTP is allowed beside TLS.
     plain_too = environment_client is not None and environment_client.downgrades
 
     path, password = flags.ssl_keystore_path, flags.ssl_keystore_password
     if path is not None:
         context = client_context(path, password, ignore_hostname=flags.leader_proxy_ssl_ignore_hostname)
         tls.trust_configured_cas(context, environment)
-        return tls.Tls(server_context(path, password), tls.Client(context, False, plain_too), plain_too)
+        client = tls.Client(context, by_address=False, downgrades=plain_too)
+        return tls.Tls(server_context(path, password), client, plain_too)
 
-    if environment_client is None or not tls.has_certificate(environment) or (flags.http and not plain_too):
+    if environment_client is None or not tls.has_certificate(environment):
+        return None
+    if flags.http and not plain_too:
         return None
     settings = tls.load_server_tls(environment)
     if settings and flags.leader_proxy_ssl_ignore_hostname:

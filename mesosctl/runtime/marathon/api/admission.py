@@ -1,7 +1,6 @@
 """Checks a requested change of apps, pods or groups, and carries it out if it is accepted.
 
-Every route of Marathon's API that writes such a definition goes through `TreeAdmission`. The "tree" is the root group
-with everything in it, and an "edit" is one definition to store or one id to remove or restart. The steps are:
+Every route of Marathon's API that writes such a definition goes through `TreeAdmission`. The steps are:
 
 1. Check that the caller may change these ids.
 2. Apply the edits to a draft of the tree: parse them, check the limits, and validate them.
@@ -10,8 +9,14 @@ with everything in it, and an "edit" is one definition to store or one id to rem
 5. Check that the secrets exist, and that no other deployment locks the apps.
 6. Store the change.
 
-A real change stops at the first refusal. A dry run collects all refusals, and reviews the plan instead of storing it.
+A real change stops at the first refusal. A dry run collects all refusals in a `ChangeReview`, and stores nothing.
 Steps 2 to 4 take time in proportion to the size of the tree, so they run in another thread.
+
+Words used here:
+- The *tree* is the root group with everything in it, and a *spec* is the definition of an app or a pod.
+- An *edit* is one definition to store, or one id to remove or restart.
+- A *refusal* is an error that rejects the change.
+- A *login* is the caller's user account. Unless it is an admin's, it may change only its *own* groups.
 """
 
 from __future__ import annotations
@@ -157,7 +162,8 @@ class TreeAdmission:
         Return the deployment that reverts it. With `force`, nothing is reverted and the result is None.
         """
         marathon = self._context.marathon
-        for running in (progress.deployment for progress in marathon.deployments if progress.deployment.id == id):
+        matching = (progress.deployment for progress in marathon.deployments if progress.deployment.id == id)
+        for running in matching:
             require_own(self._request, running.affected)
             if not self._force:
                 reverted_root = revert_deployment(marathon.root, running, marathon.volume_sizes)
@@ -274,9 +280,14 @@ class TreeAdmission:
         login = get_non_admin_login(self._request)
 
         for before, after in changed.values():
-            needs_secrets = after and after.secrets and (before is None or not same_config(before, after))
+            if not (after and after.secrets):
+                continue
+            is_new_or_changed = before is None or not same_config(before, after)
+            if not is_new_or_changed:
+                continue
             # Only a caller who may use a secret may learn whether it exists.
-            if after and needs_secrets and not (login and find_foreign_secrets(login, secret_sources(after))):
+            uses_foreign_secrets = login and find_foreign_secrets(login, secret_sources(after))
+            if not uses_foreign_secrets:
                 specs_to_launch.append(after)
 
         checks: list[_Check] = []
@@ -305,7 +316,7 @@ class TreeAdmission:
         the matching check is skipped for admins: another system with other rules may serve the names there.
         """
         login, marathon = get_non_admin_login(self._request), self._context.marathon
-        is_own = login.covers if login else lambda _: True
+        is_own = login.covers if login else lambda _: True  # whether the caller may change an id
 
         conflicts = []
         if login or marathon.has_ingress:
@@ -335,9 +346,11 @@ class TreeAdmission:
             running = tuple(error.deployments)
             message = f"an earlier deployment is still in progress: {', '.join(running)}"
             fix = "wait for it, cancel it, or force the change"
-            review.refusals.append(Finding(Code.LOCKED, id, "/", message, fix, status=409, deployments=running))
+            review.refusals.append(
+                Finding(Code.LOCKED, id, field="/", message=message, fix=fix, status=409, deployments=running)
+            )
         except TooManyDeploymentsError:
-            review.refusals.append(Finding(Code.OVER_LIMIT, id, "/", TOO_MANY_DEPLOYMENTS, status=403))
+            review.refusals.append(Finding(Code.OVER_LIMIT, id, field="/", message=TOO_MANY_DEPLOYMENTS, status=403))
         else:
             return True
         return False

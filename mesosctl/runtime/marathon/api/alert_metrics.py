@@ -51,23 +51,28 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
 
     Missing instances are not reported during a deployment.
     """
-    failing, progress, counts = diagnosis.failing, diagnosis.deploying, diagnosis.instances
+    failing = diagnosis.failing  # how the app's tasks fail, if they do
+    progress = diagnosis.deploying  # the progress of its deployment, if there is one
+    counts = diagnosis.instances
+
     cause = diagnosis.message
     if failing and diagnosis.status == AppStatus.FAILING:
-        cause = f"tasks fail: {failing.ending}"
+        cause = f"tasks fail: {failing.ending}"  # such as "exit status 1"
 
+    # `CRASHES` is the number of consecutive crashes that counts as a crash loop.
     if failing and failing.in_a_row >= CRASHES:
         yield AlertCondition("crash.looping", failing.ending)
 
     if progress:
         yield AlertCondition("deploying")
-        has_its_turn = progress.waits_for != WaitsFor.OTHER_APPS
+        has_its_turn = progress.waits_for != WaitsFor.OTHER_APPS  # It is not waiting for the apps that it depends on.
         is_stalled = has_its_turn and progress.seconds >= STALLED_SECONDS and not progress.ready
         if progress.stuck or is_stalled:
             is_crashing = progress.waits_for == WaitsFor.CRASHES
             yield AlertCondition("deploying.stuck", cause if is_crashing and cause else progress.reason)
         return
 
+    # `healthy` is None without health checks. `old` counts the instances of earlier versions.
     available = (counts.running if counts.healthy is None else counts.healthy) + counts.old
     if available < counts.desired:
         reason = f"{available} of {counts.desired} are available; {cause or 'the others are still starting'}"
@@ -100,7 +105,7 @@ def find_job_conditions(job: JobSpec, state: JobState, now: float) -> Iterator[A
         yield AlertCondition("job.failing", run.message if run.exit_code is None else f"exit status {run.exit_code}")
 
     if job.schedule and state.missed:
-        last_missed = state.missed[0]
+        last_missed = state.missed[0]  # The newest comes first.
         launch_times = (run.tasks[0].staged_at for run in (*state.active, *state.finished) if run.tasks)
         # A later run clears the alert, but only `MIN_REPORTED_SECONDS` after its launch.
         if not any(last_missed.planned_at < launched_at <= now - SHOWN_SECONDS for launched_at in launch_times):
@@ -118,7 +123,9 @@ def _find_failing_run(state: JobState, now: float) -> Run | None:
             return run
 
     for index, run in enumerate(state.finished):
-        if not run.succeeded and (index == 0 or 0 <= now - (run.finished_at or 0) < SHOWN_SECONDS):
+        is_latest = index == 0
+        is_recent = 0 <= now - (run.finished_at or 0) < SHOWN_SECONDS
+        if not run.succeeded and (is_latest or is_recent):
             return run
     return None
 

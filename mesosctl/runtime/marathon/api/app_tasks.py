@@ -94,9 +94,10 @@ class AppTasks:
                 raise make_unknown_app_error(id)
             return [marathon.apps[id]]
 
-        group = find_group(marathon.root, id[:-2] or "/")
+        group_id = id.removesuffix("/*")
+        group = find_group(marathon.root, group_id or "/")
         if group is None:
-            raise make_unknown_group_error(id[:-2])
+            raise make_unknown_group_error(group_id)
         return [app for _, app in sorted(collect_apps(group).items())]
 
     def _select_instances(self, id: str) -> Instances:

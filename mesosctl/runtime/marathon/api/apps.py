@@ -108,9 +108,10 @@ class Apps:
             embed |= {COUNTS, DEPLOYMENTS}
 
             def view() -> object:
-                group = find_group(self._context.marathon.root, id[:-2] or "/")
+                group_id = id.removesuffix(f"/{_ALL}")
+                group = find_group(self._context.marathon.root, group_id or "/")
                 if group is None:
-                    raise make_unknown_group_error(id[:-2])
+                    raise make_unknown_group_error(group_id)
                 return {_ALL: self._render_apps([app for _, app in sorted(collect_apps(group).items())], embed)}
 
             return await make_shared_response(self._context, request, view)
@@ -139,20 +140,19 @@ class Apps:
         assert app is not None
         view = render_app(self._context, app, {COUNTS, TASKS})
         view["deployments"] = [{"id": deployment.id}]
-        return add_deployment_headers(await make_response_in_pieces(request, view, 201), deployment, f"{PATH}{id}")
+        response = await make_response_in_pieces(request, view, status=201)
+        return add_deployment_headers(response, deployment, location=f"{PATH}{id}")
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
-        return await self._change_one(
-            request, id, Presence.ANY, is_partial=read_query_flag(request, "partialUpdate", True)
-        )
+        is_partial = read_query_flag(request, "partialUpdate", default=True)
+        return await self._change_one(request, id, Presence.ANY, is_partial=is_partial)
 
     async def patch(self, request: web.Request, id: str) -> web.Response:
         return await self._change_one(request, id, Presence.EXISTING, is_partial=True)
 
     async def replace_many(self, request: web.Request) -> web.Response:
-        return await self._change_many(
-            request, Presence.ANY, is_partial=read_query_flag(request, "partialUpdate", True)
-        )
+        is_partial = read_query_flag(request, "partialUpdate", default=True)
+        return await self._change_many(request, Presence.ANY, is_partial=is_partial)
 
     async def patch_many(self, request: web.Request) -> web.Response:
         return await self._change_many(request, Presence.EXISTING, is_partial=True)
@@ -173,11 +173,9 @@ class Apps:
         raw = _require_object(await read_definition(request, "app")) | {"id": id}
         is_new = id not in self._context.marathon.apps
         deployment = await self._deploy(request, Edit("app", read_id(raw), raw, presence, is_partial))
-        return (
-            make_deployment_response(request, deployment, 201, f"{PATH}{id}")
-            if is_new
-            else make_deployment_response(request, deployment)
-        )
+        if is_new:
+            return make_deployment_response(request, deployment, status=201, location=f"{PATH}{id}")
+        return make_deployment_response(request, deployment)
 
     async def _change_many(self, request: web.Request, presence: Presence, *, is_partial: bool) -> web.Response:
         """Create or update all apps in the request's body, a JSON array, in a single deployment."""
@@ -197,10 +195,11 @@ class Apps:
         """Deploy the edits, publish an `api_post_event` for each app that was written, and return the deployment."""
         deployment, written = await TreeAdmission(self._context, request).deploy(*edits)
         sender = {"clientIp": request.remote or "", "uri": request.path}
-        for posted in await run_in_thread_if_large(
+        definitions = await run_in_thread_if_large(
             request, lambda: [app_json(app) for app in written if isinstance(app, App)]
-        ):
-            self._context.bus.publish_now("api_post_event", **sender, appDefinition=posted)
+        )
+        for definition in definitions:
+            self._context.bus.publish_now("api_post_event", **sender, appDefinition=definition)
         return deployment
 
     def _render_apps(self, selected: Iterable[App], embed: Collection[str]) -> Later[App]:

@@ -39,11 +39,12 @@ def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
             return web.json_response({"message": "Invalid username or password."}, status=401, headers=challenge)
 
         # The signing key is a hash of the caller's password. All Marathons know the hashes, and the caller cannot
-        # compute them without their salts. A user without hashes has the password itself as the key.
+        # compute them without their salts. A user without hashes has the password itself as the key. A user can have
+        # several passwords: any of their keys is accepted, and the first one signs.
         login = login_of(request)
         keys = (login.hashes or passwords[login.name]) if login else ("",)
 
-        claim = request.headers.get(CLIENT, "")
+        claim = request.headers.get(CLIENT, "")  # "ADDRESS SIGNATURE"
         address = claim.rpartition(" ")[0]
         has_valid_signature = (
             claim.isascii() and claim and any(hmac.compare_digest(claim, _sign_address(address, key)) for key in keys)
@@ -80,7 +81,8 @@ def _read_passwords(flags: MarathonFlags) -> dict[str, tuple[str, ...]]:
         raise ValueError("--http_credentials are written username:password")
 
     passwords: dict[str, tuple[str, ...]] = {}
-    for login in (flags.http_credentials, *(read_logins(flags.http_logins) if flags.http_logins else ())):
+    further_logins = read_logins(flags.http_logins) if flags.http_logins else ()
+    for login in (flags.http_credentials, *further_logins):
         user, _, password = login.partition(":")
         passwords[user] = (*passwords.get(user, ()), password)
     return passwords

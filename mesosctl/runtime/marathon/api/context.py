@@ -135,11 +135,9 @@ async def read_definition(request: web.Request, kind: Kind) -> Any:
     response can warn of them.
     """
     raw = await read_json_body(request)
-    unknown = (
-        field.path
-        for document in (raw if isinstance(raw, list) else [raw])
-        for field in find_unknown_fields(kind, document)
-    )
+    documents = raw if isinstance(raw, list) else [raw]
+    # This generator is lazy, so the search runs in the thread, and stops at the limit.
+    unknown = (field.path for document in documents for field in find_unknown_fields(kind, document))
     request[WARNINGS] = await run_in_thread_if_large(request, lambda: list(islice(unknown, _MOST_WARNINGS)))
     return raw
 
@@ -191,7 +189,8 @@ async def make_shared_response(context: Context, request: web.Request, view: Cal
     so `view` may be called after a wait. It must therefore read all state itself: a list that was computed beforehand
     would be out of date.
     """
-    return await _make_response_from_parts(request, await context.shared.parts(request.path_qs, view, json_parts), 200)
+    parts = await context.shared.parts(request.path_qs, view, json_parts)
+    return await _make_response_from_parts(request, parts, status=200)
 
 
 async def _make_response_from_parts(request: web.Request, parts: Parts, status: int) -> web.Response:
