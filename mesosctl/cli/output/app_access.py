@@ -1,7 +1,7 @@
 """Formats how a Marathon app can be reached, the warnings about that, and the last output of a failed instance.
 
 The `mesosctl app` commands print these lines. A URL is "served" if the ingress, the cluster's HAProxy, routes it to the
-app.
+app. It is "unconfirmed" if the ingress has not reported whether it does.
 """
 
 from __future__ import annotations
@@ -37,6 +37,7 @@ def format_access_warnings(access: AppAccess) -> list[str]:
         subject = url.url or f"the port with index {url.port_index}"
         texts.append(f"{subject} is not served: {url.message}")
     for url in access.unconfirmed:
+        # A URL is `required` if the app's labels ask for it.
         if url.required:
             texts.append(f"it is unknown whether the ingress serves this app: {url.message}")
     for warning in access.warnings:

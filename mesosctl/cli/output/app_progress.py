@@ -35,7 +35,9 @@ class ProgressDisplay:
 
     def __init__(self, title: str, ids: Collection[str], *, quiet: bool) -> None:
         self._excerpts: dict[str, LogExcerpt] = {}
-        """The last output of crashed instances, by app id. It stays on the screen only if the deployment fails."""
+        """The last output of crashed instances, by app id. `close` prints it again only if the deployment has
+        failed.
+        """
         self._live: Live | None = None
         self._display: AppBoard | AppLines | None = None
 
@@ -90,15 +92,14 @@ class AppLines:
         self._last_printed: dict[str, str] = {}
 
     def show(self, snapshot: Snapshot) -> None:
-        """Print what is new in this snapshot: each app's state, what it waits for, its crashes, and outages of
-        Marathon.
-        """
+        """Print what is new in this snapshot: each app's state, delay and crashes, and any outage of Marathon."""
         for id, app in snapshot.apps.items():
             failure = snapshot.find_failure(app)
             # In a crash loop, the number of instances keeps changing, and a line for each change would be noise.
             if not (failure and app.crash_loop):
                 self._print_if_changed(id, f"{id}: {app.summary}")
             if delay := _describe_delay(snapshot, app):
+                # Ignore the numbers in the message, such as seconds, when checking whether it has changed.
                 self._print_if_changed(f"{id} waits", f"{id}: {delay}", key=re.sub(r"\d+", "", delay))
             if failure:
                 self._print_if_changed(f"{id} failed", f"{id}: {snapshot.describe_crashes(app)}", key=failure.task)
@@ -107,7 +108,8 @@ class AppLines:
     def _print_if_changed(self, topic: str, line: str, key: str = "") -> None:
         """Print the line, unless it is empty or the same as the last one for this topic.
 
-        If `key` is given, it is compared in place of the line. That is for lines whose times and counts keep changing.
+        A topic is any string that identifies a series of lines. If `key` is given, it is compared in place of the line.
+        That is for lines whose times and counts keep changing.
         """
         if self._last_printed.get(topic, "") != (key or line):
             self._last_printed[topic] = key or line
@@ -120,7 +122,8 @@ def _describe_delay(snapshot: Snapshot, app: AppState) -> str:
     if obstacle := snapshot.describe_obstacle(app):
         return obstacle if app.status == "unhealthy" else f"an instance is waiting: {obstacle}"
     if app.waits_for == WaitsFor.OTHER_APPS:
-        # An app that is ready has had its turn in the deployment, and does not wait for the later ones.
+        # The deployment handles apps in steps. An app that is ready has had its step, and does not wait for the later
+        # ones.
         return "" if app.ready else app.progress
     if app.ready and (unserved := app.required_urls(UrlState.NOT_SERVED)):
         return f"{unserved[0].url or 'a port'} is not served: {unserved[0].message}"
@@ -196,6 +199,7 @@ def _draw_bar(app: AppState) -> RenderableType:
         (app.staged, "yellow", "━"),
         (app.outdated, "bright_black", "━"),
     ):
+        # Round the running total instead of each part, so that the rounding errors do not add up.
         counted += count
         width = min(BAR, round(BAR * counted / total)) - drawn
         text.append(mark * max(width, 0), style=style)

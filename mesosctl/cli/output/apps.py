@@ -1,8 +1,9 @@
 """`AppsView`, the base class that prints the plan, progress and result of every command that changes Marathon apps.
 
 A view (see `cli/view.py`) turns an operation into text for people, and into a "document" for `--output json` or `yaml`.
-The plan includes Marathon's "verdict" on the change: its refusals, its warnings and its consequences. While the
-operation runs, it sends events, such as the progress of a deployment, which the view prints and records.
+The plan includes Marathon's "verdict" on the change: its refusals, its warnings and its consequences. If apps are
+destroyed, the plan's `losses.holdings` lists their tasks and volumes on each agent. While the operation runs, it sends
+events, such as the progress of a deployment, which the view prints and records.
 """
 
 from __future__ import annotations
@@ -54,9 +55,7 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
                 show_consequences(plan.verdict, change.id, dry_run=dry_run)
 
     def show_change(self, plan: AnyPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        """Print what will happen to one app. Return whether anything was printed; only then do the consequences
-        follow.
-        """
+        """Print what will happen to one app. Return True if the change's consequences should be printed below that."""
         return False
 
     def build_command_fields(self, plan: AnyPlan) -> Fields:
@@ -93,6 +92,7 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
         """Print an event of the running operation, or pass it to the progress display while a deployment is watched."""
         match event:
             case LeftRunning():
+                # The command does not wait for the deployment, which continues in Marathon.
                 self.show_unless_quiet(event.title)
             case WatchBegan():
                 self._progress = ProgressDisplay(event.title, event.ids, quiet=self.quiet or not event.title)

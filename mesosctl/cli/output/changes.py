@@ -3,6 +3,9 @@
 A run, such as `mesosctl bootstrap`, goes through stages, and its `Report` has a result for each file, package or
 service on each host. This module lists the changes stage by stage, and shows a change that is the same on several hosts
 only once. `format_changes` lists all of them, with diffs on request. `format_overview` shortens a large plan.
+
+An *addition* is a change that only adds something, such as a file, a package, or a block of lines in a file.
+`get_added_kind` returns what it adds, or "" for any other change.
 """
 
 from __future__ import annotations
@@ -86,18 +89,20 @@ def _sort_stages(
 ) -> dict[str, list[ChangeOnHosts]]:
     """Return the stages in the order of `titles`.
 
-    A stage without a title keeps its position. The run has added such a stage itself, as when a server joins.
+    A stage without a title keeps its position, and the others are sorted around it. Such a stage was not planned, but
+    added by the run itself, for example when a ZooKeeper server joins.
     """
     titled_stages = (stage for stage in titles if stage in by_stage)
+    # Each position that a titled stage had is given to the next titled stage in order.
     stages = [next(titled_stages) if stage in titles else stage for stage in by_stage]
     return {stage: by_stage[stage] for stage in stages}
 
 
 def _summarize_stage(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[str]:
-    """Yield the rows that summarize one stage. `total` is the number of hosts in the run.
+    """Yield the rows that summarize one stage. `host_count` is the number of hosts in the run.
 
     There is one row that counts the additions, one for new packages, and one for each other change. A last row lists
-    the commands that have no description of their effect.
+    the shell commands that have no message to describe their effect.
     """
     if additions := [change for change in changes if get_added_kind(change.result) not in ("", "package")]:
         counts = Counter(get_added_kind(change.result) for change in additions)
@@ -105,6 +110,7 @@ def _summarize_stage(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[s
         summary = ", ".join(_format_count(kind, count) for kind, count in counts.items())
         yield f"add {summary} {_format_hosts(hosts, total)}"
 
+    # An addition has exactly one effect. For packages, its target is their names, separated by spaces.
     installs = [change.result.effects[0] for change in changes if get_added_kind(change.result) == "package"]
     if packages := dict.fromkeys(name for effect in installs for name in effect.target.split()):
         yield f"install {', '.join(packages)}"

@@ -24,10 +24,10 @@ from mesosctl.tasks import Stage
 def watch(
     title: str, hosts: Sequence[str], stages: Sequence[Stage], options: RunOptions, *, quiet: bool
 ) -> Iterator[ReportListener]:
-    """Provide a listener that shows the progress of a run over these hosts and stages while the body runs.
+    """Provide a listener that shows the progress of a run over these hosts and stages during the `with` block.
 
-    With `quiet`, or with JSON or YAML output, standard output is reserved for the result. Progress then goes to
-    standard error, and only if that is a terminal.
+    With `quiet`, or with JSON or YAML output (`screen.hidden_by`), standard output is reserved for the result. Progress
+    then goes to standard error, and only if that is a terminal.
     """
     uses_stderr = quiet or bool(screen.hidden_by)
     stream = sys.stderr if uses_stderr else screen.stream
@@ -47,8 +47,6 @@ def watch(
 
 
 def can_draw_live(stream: TextIO) -> bool:
-    """Return whether a live table can be drawn: the stream is a terminal, and the environment does not ask for plain
-    text.
-    """
+    """Return whether a live table can be drawn: the stream is a terminal, and no variable asks for plain text."""
     plain = os.environ.get("NO_COLOR") or os.environ.get("CI") or os.environ.get("TERM") == "dumb"
     return stream.isatty() and not plain

@@ -28,6 +28,7 @@ def show_keys(plan: TrustPlan) -> None:
     rows = [("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "STATE"), *map(_build_row, plan.decisions)]
     table_width = sum(max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True))
     if table_width > get_line_width():
+        # The terminal is too narrow, so keep only the essential columns.
         rows = [(host, state, fingerprint) for host, _, _, fingerprint, state in rows]
     print_table(rows)
 
@@ -39,9 +40,7 @@ def show_keys(plan: TrustPlan) -> None:
 
 
 def confirm_keys(plan: TrustPlan) -> None:
-    """Ask the operator once whether all unconfirmed fingerprints are correct. Raise RefusedError if the answer is
-    no.
-    """
+    """Ask the operator once whether all unconfirmed fingerprints are correct. Raise RefusedError if they are not."""
     questions.require_operator("compare them, then use --yes")
     keys = [decision.server.key for decision in plan.unconfirmed if decision.server.key]
     commands = dict.fromkeys(ON_THE_HOST.format(algorithm=_get_algorithm(key.type)) for key in keys)
@@ -62,7 +61,11 @@ def _build_row(decision: KeyDecision) -> tuple[str, ...]:
 
 
 def _format_warnings(plan: TrustPlan) -> Iterator[str]:
-    """Yield a warning for each unexpected key, one for all replaced keys, and one for all other changed keys."""
+    """Yield a warning for each unexpected key, one for all replaced keys, and one for all other changed keys.
+
+    A key is *unexpected* if it does not have the fingerprint given with --expect. A key that differs from the stored
+    one is *replaced* if the operator has allowed that, and otherwise only *changed*.
+    """
     for server in plan.servers_with(KeyVerdict.UNEXPECTED):
         yield (
             f"THE KEY OF {server.host} IS NOT THE EXPECTED ONE. Another machine may be answering in its place. "

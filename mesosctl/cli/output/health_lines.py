@@ -17,7 +17,10 @@ MOST_APPS = 20
 
 
 def format_troubled_apps(status: ClusterStatus) -> Iterator[str]:
-    """Yield a line that counts the apps and pods in trouble, and then a line for each, the failing ones first."""
+    """Yield a line that counts the apps and pods in trouble, and then a line for each, the failing ones first.
+
+    `TROUBLED` lists the statuses that mean trouble, in that order: failing, waiting, unhealthy and unserved.
+    """
     apps = sorted(status.troubled, key=lambda app: (TROUBLED.index(app.status), app.id))
     if apps:
         counts = {status_word: sum(app.status == status_word for app in apps) for status_word in TROUBLED}

@@ -34,7 +34,7 @@ _STATES: Mapping[str, str] = {
 
 
 class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
-    """The view of `job run`. It prints mesosctl's own remarks to standard error, apart from the job's output."""
+    """The view of `job run`. It prints mesosctl's own remarks to standard error, separately from the job's output."""
 
     def __init__(self, *, quiet: bool) -> None:
         super().__init__()
@@ -63,6 +63,8 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
     def document(self, plan: JobRunPlan | None, outcome: RunStatus | None) -> Fields:
         if plan is None:
             return {}
+
+        # If the command was interrupted, there is no outcome. Use the run's state from the last event that has one.
         last_known = next((event.run for event in reversed(self.events) if not isinstance(event, RunRemark)), None)
         return {"id": plan.id, "run": _to_plain_data(outcome or last_known)}
 
@@ -139,6 +141,7 @@ def _describe_result(run: ListedRun) -> str:
     state = _STATES.get(run.status, run.status.lower())
     if run.exit_code:
         return f"{state} (exit code {run.exit_code})"
+    # Several missed times can share one entry.
     return f"{state} ({run.count} times)" if run.count > 1 else state
 
 

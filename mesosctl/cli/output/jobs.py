@@ -1,8 +1,10 @@
 """The views of `mesosctl job apply` and `mesosctl job destroy`.
 
 A view (see `cli/view.py`) prints an operation's plan and its events, and builds the "document" for `--output json` or
-`yaml`. Here, a dry run's document lists the planned changes. That of a real run lists the changes that were actually
-made, even if the run has failed halfway.
+`yaml`. Here, the document of a dry run lists the planned changes. Otherwise it lists the changes that were actually
+made, even if the command has failed halfway. Each of those is an event in `self.events`.
+
+A plan's `verdict` is Marathon's judgement of the definitions, and its "findings" are the errors and warnings.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ from mesosctl.operations.apps.jobs import JobApplied, JobChange, JobRemoval, Job
 from mesosctl.support.text import plural
 
 _PLANNED = {"create": "would be created", "update": "would be updated", "none": "is unchanged"}
+"""The words for each kind of change in a dry run. `_DONE` has those for a change that has been made."""
 _DONE = {"create": "created", "update": "updated", "none": "is unchanged"}
 
 
@@ -58,6 +61,7 @@ class DestroyJobsView(MarathonView[JobRemovalPlan, JobRemoval, Sequence[JobRemov
     def __init__(self) -> None:
         super().__init__()
         self._planned: Sequence[JobRemoval] = ()
+        """The removals that a dry run has planned. It is empty in a real run."""
 
     def show_plan(self, plan: JobRemovalPlan, *, dry_run: bool) -> None:
         self._planned = plan.removals if dry_run else ()

@@ -1,6 +1,7 @@
 """Prints the output of `mesosctl keys show`: the cluster's SSH keys, and where on the hosts each one is authorized.
 
-`inspection/ssh_keys.py` searches the hosts. A "place" is an authorized_keys file of one account on one host.
+`inspection/ssh_keys.py` searches the hosts. A "place" is an authorized_keys file of one account on one host. mesosctl
+manages only marked blocks of lines in such a file.
 """
 
 from __future__ import annotations

@@ -27,8 +27,9 @@ PER_SECOND = 6
 FRAME = 5
 """How many lines of the terminal are not available for hosts: the title, the header, blank lines, and a spare one."""
 GAP = 2
+"""The number of spaces between two columns."""
 STEP_WIDTH = 26
-"""How many columns are reserved for the step that a host is working on."""
+"""How many characters are reserved for the last column, which shows the step that a host is working on."""
 SLOWEST = 8
 """How many busy hosts are listed at most below the counts of a large cluster."""
 
@@ -38,6 +39,7 @@ class Cell:
     """A host's state in a stage."""
 
     begun: float
+    """When the host began the stage, by `time.monotonic`."""
     done: bool = False
     failed: bool = False
     changes: int = 0
@@ -49,7 +51,7 @@ class HostRow:
 
     cells: dict[str, Cell] = field(default_factory=dict)
     step: str = ""
-    """The resource that the host is working on, if that is one that may take long."""
+    """The file, package or service that the host is working on, if that may take long, and otherwise ""."""
     step_begun: float = 0.0
     failure: HostFailure | None = None
 
@@ -67,7 +69,9 @@ class Board:
         self.rows = {host: HostRow() for host in hosts}
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
-        """Give a stage that was not announced a column, after those of the stages that have begun."""
+        """Add a column for a stage that was not in the initial list, after the columns of the stages that have
+        begun.
+        """
         if stage not in self.stages:
             begun_count = sum(any(name in row.cells for row in self.rows.values()) for name in self.stages)
             self.stages = [*self.stages[:begun_count], stage, *self.stages[begun_count:]]
@@ -187,7 +191,7 @@ class LiveView:
         return Text(f"✔ {cell.changes}", style="yellow") if cell.changes else Text("✔", style="green")
 
     def _draw_stage_counts(self, rows: dict[str, HostRow]) -> RenderableType:
-        """Return the display for a large cluster: how many hosts are in each state of each stage, and the slowest
+        """Return the display for a large cluster: the number of hosts in each state of each stage, and the slowest
         hosts.
         """
         table = _make_table()
@@ -199,6 +203,7 @@ class LiveView:
         for stage in self._board.stages:
             cells = [cell for row in rows.values() if (cell := row.cells.get(stage))]
             failed_earlier = sum(row.failure is not None and stage not in row.cells for row in rows.values())
+            # One count and its colour for each of the columns above. A host that has failed earlier is not waiting.
             counts = (
                 (len(rows) - len(cells) - failed_earlier, "bright_black"),
                 (sum(not cell.done for cell in cells), "cyan"),
@@ -208,6 +213,7 @@ class LiveView:
             )
             table.add_row(stage, *(Text(str(count) if count else "·", style=style) for count, style in counts), "")
 
+        # The stages take a line each, and one more is blank.
         room = self._console.height - FRAME - len(self._board.stages) - 1
         return Group(table, Text(), *self._draw_slowest_hosts(rows, min(room, SLOWEST)))
 

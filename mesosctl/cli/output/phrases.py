@@ -30,7 +30,7 @@ def _to_past_tense(verb: Verb) -> str:
 
 
 def get_added_kind(result: Result) -> str:
-    """Return the kind of thing that a change adds, such as "file" or "package", or "" unless that is all it does."""
+    """Return the kind of thing that a change adds, such as "file" or "package". Return "" if it does anything else."""
     return result.effects[0].adds if len(result.effects) == 1 else ""
 
 

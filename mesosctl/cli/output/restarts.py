@@ -13,8 +13,9 @@ from mesosctl.support.text import host_list
 
 
 def describe_restarts(dry_runs: Sequence[Report]) -> Iterator[str]:
-    """Yield a line for each service that will restart, and for each note from the hosts, such as a postponed
-    restart.
+    """Yield a line for each service that will restart, and one for each note from the hosts.
+
+    A note says, for example, that a restart is postponed.
     """
     hosts_by_service: dict[str, list[str]] = defaultdict(list)
     hosts_by_note: dict[str, list[str]] = defaultdict(list)

@@ -31,11 +31,15 @@ TITLES = {FACTS_STAGE: "Inspection of the hosts", **{stage.name: stage.title for
 SLOW_STEP = 5.0
 """Seconds after which a step that is still running gets a line, so that a log shows what a run is waiting for."""
 COUNTED_FROM = 3
-"""From this number on, new files in one directory are counted instead of listed."""
+"""If at least this many files are new in one directory, they are counted instead of listed."""
 
 
 def collect_stage_titles(stages: Iterable[Stage]) -> dict[str, str]:
-    """Return the titles of a run's stages in their order, with the stages that any run may add."""
+    """Return the title of each of a run's stages by its name, in their order.
+
+    The result includes the stages that any run may add: before the others, those that update the servers' record of the
+    cluster and upload an offline bundle; after them, the one that loads the bundle's Docker images.
+    """
     return {stage.name: stage.title for stage in (record.STAGE, PARTS, *stages, IMAGES)}
 
 
@@ -51,6 +55,7 @@ class StageLog:
         self._stage = ""
         self._has_heading = False
         self._changes: dict[Result, set[str]] = {}
+        """The changes of the current stage, each with the hosts that have made it."""
         self._steps: dict[str, str] = {}
         """The step that each busy host is in."""
         self._timers: dict[str, threading.Timer] = {}
@@ -128,6 +133,7 @@ def _format_changes(changes: Mapping[Result, set[str]], format_hosts: Callable[[
         directory = posixpath.dirname(result.effects[0].target) if is_new_file else ""
         groups.setdefault((directory or result, frozenset(hosts)), []).append(result)
 
+    # Only a group of new files can have several members, so only a real directory is ever printed.
     for (common_directory, _), results in groups.items():
         place = format_hosts(changes[results[0]])
         if len(results) >= COUNTED_FROM:

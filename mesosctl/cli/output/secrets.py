@@ -23,10 +23,14 @@ _STORED = {
     "update": "Replaced the secret {}.",
     "none": "The secret {} already has this value.",
 }
+"""The message of `secret set` for each kind of change."""
 
 
 class _SecretView(MarathonView[P, Never, R]):
-    """The base of the views of commands that change the secret `name`."""
+    """The base of the views of commands that change the secret `name`.
+
+    `P` and `R` are the types of the plan and the outcome. These operations send no events, hence `Never`.
+    """
 
     def __init__(self, connection: ClusterConnection, name: str) -> None:
         super().__init__()
@@ -45,6 +49,8 @@ class _SecretView(MarathonView[P, Never, R]):
 
 
 class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
+    """The view of `secret set`. `plan.replaced` is the existing secret of that name, or None if the secret is new."""
+
     def show_plan(self, plan: SetSecretPlan, *, dry_run: bool) -> None:
         if dry_run:
             echo(f"{self._name} would be {'replaced' if plan.replaced else 'created'}", escape=True)
@@ -123,6 +129,7 @@ def build_secret_document(secret: SecretStatus) -> dict[str, object]:
 
 
 def _build_row(secret: SecretStatus) -> tuple[str, ...]:
+    # `used_by` has the ids of the apps and jobs that use the secret.
     users = (f"{id} (old value)" if id in secret.outdated else secret.describe_user(id) for id in secret.used_by)
     changed = _format_to_minute(secret.changed_at) + (" (rolled back)" if secret.rolled_back else "")
     return secret.name, changed, secret.changed_by or "-", ", ".join(users)

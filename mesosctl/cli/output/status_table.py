@@ -1,7 +1,8 @@
 """Prints the text output of `mesosctl status`.
 
 It has three parts: a table of each host's services, the problems that were found on hosts, and a summary of the whole
-cluster. `inspection/status.py` collects the data. The cluster is "green" if everything is healthy.
+cluster. `inspection/status.py` collects the data. The cluster is "green" if everything is healthy. A "component" is a
+part of the stack, such as ZooKeeper or the masters. "Pages" are the web UIs.
 """
 
 from __future__ import annotations
@@ -40,9 +41,7 @@ COMMAND = "    mesosctl "
 
 
 def show_status(cluster: Cluster, status: ClusterStatus) -> None:
-    """Print the status of the cluster. If the inventory is so outdated that the status is meaningless, say only
-    that.
-    """
+    """Print the status of the cluster. If the inventory is too outdated for a meaningful status, say only that."""
     if control_machine.makes_status_misleading(status.out_of_date):
         lines = [*_format_out_of_date(status), f"status {cluster.name}: unknown"]
     else:
@@ -90,9 +89,7 @@ def _format_restarts(service: ServiceState) -> str:
 
 
 def _format_mode(host: HostStatus, service: str) -> str:
-    """Return the last columns of a service's row: its mode, such as `leader`, and for ZooKeeper the number of
-    clients.
-    """
+    """Return the last columns of a service's row: its mode, such as `leader`, and ZooKeeper's number of clients."""
     standing = next(
         (host.standings.get(component.role) for component in COMPONENTS if component.service == service), None
     )
@@ -138,6 +135,8 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
                 description = Description("unknown", level="warning")
             yield f"{component.probe.title}: {_format_health(description, failed_hosts)}"
 
+    # Problems of the whole cluster: ZooKeeper has lost its data or its quorum, a master or an agent is not in the
+    # inventory, or apps and jobs are kept from running.
     for problem in (*status.disasters, *status.unlisted, *work_causes.find_held_apps_and_jobs(status)):
         first_line, *more_lines = problem.text.split("\n")
         yield f"{click.style(problem.title, fg='red', bold=True)}: {first_line}"
