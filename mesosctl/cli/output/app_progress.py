@@ -103,7 +103,9 @@ class AppLines:
                 self._print_if_changed(f"{id} waits", f"{id}: {delay}", key=re.sub(r"\d+", "", delay))
             if failure:
                 self._print_if_changed(f"{id} failed", f"{id}: {snapshot.describe_crashes(app)}", key=failure.task)
-        self._print_if_changed("", f"Marathon is not responding: {snapshot.outage}" if snapshot.outage else "")
+
+        outage = f"Marathon is not responding: {snapshot.outage}" if snapshot.outage else ""
+        self._print_if_changed(topic="", line=outage)
 
     def _print_if_changed(self, topic: str, line: str, key: str = "") -> None:
         """Print the line, unless it is empty or the same as the last one for this topic.
@@ -187,7 +189,7 @@ def _draw_bar(app: AppState) -> RenderableType:
     from rich.text import Text
 
     total = max(app.wanted, len(app.instances), 1)
-    good = app.healthy if app.checked else app.running
+    good = app.healthy if app.checked else app.running  # `checked`: the app has health checks
 
     text = Text()
     drawn = 0

@@ -76,16 +76,15 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
         if plan.verdict.refusals:
             return
 
+        # Even a quiet command shows a plan that the user is asked to confirm.
         if dry_run or plan.question or not self.quiet:
             self.show_changes(plan, dry_run=dry_run)
         if plan.losses:
             _show_losses(plan.losses)
 
         show_warnings(plan.verdict, plan.accepted)
-        for text in (
-            *plan.warnings,
-            *(_describe_replaced_deployment(running, dry_run=dry_run) for running in plan.replaced),
-        ):
+        replacements = [_describe_replaced_deployment(running, dry_run=dry_run) for running in plan.replaced]
+        for text in (*plan.warnings, *replacements):
             echo(f"warning: {text}", escape=True, colour="yellow", err=True)
 
     def show_event(self, event: AppEvent) -> None:
@@ -142,6 +141,7 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
         if plan.losses and plan.losses.holdings is not None:
             document |= build_holdings_document(plan.losses.holdings)
 
+        # The values of `apps` are the same objects as the entries in the document, so updating them updates it.
         for event in self.events:
             _add_event_to_document(event, document, apps)
         return document
@@ -151,12 +151,14 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
 
         A quiet command prints only the warnings, and only if something is wrong with the app.
         """
+        # `doubts` are reasons why the app may not work. `warns_of_loss` means that work or data is lost or at risk.
         warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *format_access_warnings(report.access)]
         is_fine = report.works and not report.access.warns_of_loss
 
         if self.quiet:
-            for warning in () if is_fine else warnings:
-                echo(f"{report.id}: {warning}", escape=True, err=True)
+            if not is_fine:
+                for warning in warnings:
+                    echo(f"{report.id}: {warning}", escape=True, err=True)
             return
 
         summary = f"{report.id} is {report.reached}" + (f": {report.state.summary}" if report.state else "")

@@ -76,8 +76,8 @@ def format_overview(report: Report, titles: Mapping[str, str]) -> Iterator[str]:
     for stage, changes in by_stage.items():
         label = click.style(stage.ljust(margin), bold=True)
         for row in _summarize_stage(changes, len(report.hosts)):
-            yield wrap_text(label + row, margin + 2)
-            label = " " * margin
+            yield wrap_text(label + row, indent=margin + 2)
+            label = " " * margin  # only the first row shows the stage's name
 
 
 def format_stage_heading(stage: str, titles: Mapping[str, str]) -> str:
@@ -98,7 +98,7 @@ def _sort_stages(
     return {stage: by_stage[stage] for stage in stages}
 
 
-def _summarize_stage(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[str]:
+def _summarize_stage(changes: Sequence[ChangeOnHosts], host_count: int) -> Iterator[str]:
     """Yield the rows that summarize one stage. `host_count` is the number of hosts in the run.
 
     There is one row that counts the additions, one for new packages, and one for each other change. A last row lists
@@ -108,7 +108,7 @@ def _summarize_stage(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[s
         counts = Counter(get_added_kind(change.result) for change in additions)
         hosts = list(dict.fromkeys(host for change in additions for host in change.hosts))
         summary = ", ".join(_format_count(kind, count) for kind, count in counts.items())
-        yield f"add {summary} {_format_hosts(hosts, total)}"
+        yield f"add {summary} {_format_hosts(hosts, host_count)}"
 
     # An addition has exactly one effect. For packages, its target is their names, separated by spaces.
     installs = [change.result.effects[0] for change in changes if get_added_kind(change.result) == "package"]
@@ -117,10 +117,10 @@ def _summarize_stage(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[s
 
     for change in changes:
         if change.result.message and not get_added_kind(change.result):
-            yield _format_change_line(describe_change(change.result), change.hosts, total)
+            yield _format_change_line(describe_change(change.result), change.hosts, host_count)
 
-    if steps := [change.result.resource for change in changes if not change.result.message]:
-        yield f"apply: {'; '.join(steps)}"
+    if commands := [change.result.resource for change in changes if not change.result.message]:
+        yield f"apply: {'; '.join(commands)}"
 
 
 def _format_count(kind: str, count: int) -> str:
@@ -143,14 +143,14 @@ def group_changes(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHost
     return {stage: list(changes.values()) for stage, changes in stages.items()}
 
 
-def _format_change_line(text: str, hosts: Sequence[str], total: int) -> str:
-    return f"{click.style(text, fg='yellow')} {_format_hosts(hosts, total)}"
+def _format_change_line(text: str, hosts: Sequence[str], host_count: int) -> str:
+    return f"{click.style(text, fg='yellow')} {_format_hosts(hosts, host_count)}"
 
 
-def _format_hosts(hosts: Sequence[str], total: int) -> str:
-    return click.style(format_on_hosts(hosts, total), fg="bright_black")
+def _format_hosts(hosts: Sequence[str], host_count: int) -> str:
+    return click.style(format_on_hosts(hosts, host_count), fg="bright_black")
 
 
 def _colour_diff_line(line: str) -> str:
-    bold = line.startswith(("---", "+++"))
-    return click.style(line, bold=True) if bold else click.style(line, fg=DIFF_COLOURS.get(line[:1]))
+    is_header = line.startswith(("---", "+++"))
+    return click.style(line, bold=True) if is_header else click.style(line, fg=DIFF_COLOURS.get(line[:1]))

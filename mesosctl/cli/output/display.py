@@ -31,7 +31,8 @@ def watch(
     """
     uses_stderr = quiet or bool(screen.hidden_by)
     stream = sys.stderr if uses_stderr else screen.stream
-    if can_draw_live(stream) and (uses_stderr or not options.verbose):
+    wants_verbose_log = options.verbose and not uses_stderr
+    if can_draw_live(stream) and not wants_verbose_log:
         from mesosctl.cli.output.live import Board, draw_live
 
         board = Board(title, hosts, [stage.name for stage in stages])

@@ -95,7 +95,7 @@ def _describe_changed_keys(servers: Sequence[HostKeyScan], fate: str) -> str:
 def _explain_how_to_trust(servers: Sequence[HostKeyScan]) -> Iterator[str]:
     """Yield instructions for trusting the new keys. A key that is pinned in the inventory must be corrected there."""
     condition = "If the fingerprints are right" if len(servers) > 1 else "If the fingerprint is right"
-    if stored := [server.host for server in servers if not server.pinned]:
-        yield f"{condition}, run: {format_replace_command(stored)}"
+    if not_pinned := [server.host for server in servers if not server.pinned]:
+        yield f"{condition}, run: {format_replace_command(not_pinned)}"
     if pinned := [server.host for server in servers if server.pinned]:
         yield f"{condition}, correct host_keys of {', '.join(host_ranges(pinned))} in the inventory."

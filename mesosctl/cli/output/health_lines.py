@@ -39,5 +39,5 @@ def format_expiry_notices(cluster: Cluster, status: ClusterStatus) -> Iterator[s
     """Yield the warnings about certificates that have expired or will soon, each with its fix."""
     for notice in status.list_expiry_notices(cluster):
         message = click.style(notice.text, fg="red" if notice.severity is Severity.ERROR else "yellow")
-        yield f"Certificates on {host_list(notice.hosts, 40)}: {message}"
+        yield f"Certificates on {host_list(notice.hosts, width=40)}: {message}"
         yield f"  → {notice.fix}"

@@ -73,8 +73,9 @@ class Board:
         begun.
         """
         if stage not in self.stages:
-            begun_count = sum(any(name in row.cells for row in self.rows.values()) for name in self.stages)
-            self.stages = [*self.stages[:begun_count], stage, *self.stages[begun_count:]]
+            begun_stages = [name for name in self.stages if any(name in row.cells for row in self.rows.values())]
+            position = len(begun_stages)
+            self.stages = [*self.stages[:position], stage, *self.stages[position:]]
 
     def host_started(self, host: str, stage: str) -> None:
         row = self.rows[host]
@@ -134,12 +135,12 @@ class LiveView:
 
     def draw(self) -> RenderableType:
         rows = dict(self._board.rows)
-        large = len(rows) > self._console.height - FRAME
+        is_too_tall = len(rows) > self._console.height - FRAME
         # The last line is empty, so that the terminal's echo of Ctrl-C does not disturb the table.
         return Group(
             self._draw_title(rows),
             Text(),
-            self._draw_stage_counts(rows) if large else self._draw_host_table(rows),
+            self._draw_stage_counts(rows) if is_too_tall else self._draw_host_table(rows),
             Text(),
         )
 
@@ -170,8 +171,11 @@ class LiveView:
         """Return the current stage, and as many of the stages around it as fit the terminal's width."""
         stages = self._board.stages
         begun = [number for number, name in enumerate(stages) if any(name in row.cells for row in rows.values())]
-        current, first, last = max(begun, default=0), 0, len(stages) - 1
-        room = self._console.width - max(map(len, ["host", *rows])) - GAP - STEP_WIDTH
+        current = max(begun, default=0)
+        first, last = 0, len(stages) - 1
+
+        host_column_width = max(map(len, ["host", *rows]))
+        room = self._console.width - host_column_width - GAP - STEP_WIDTH
 
         # Drop stages from the end that is farther from the current one.
         while first < last and sum(len(name) + GAP for name in stages[first : last + 1]) > room:
@@ -226,10 +230,10 @@ class LiveView:
                 if not cell.done:
                     at_work.append((cell.begun, name, stage, row))
 
-        for begun, name, stage, row in sorted(at_work, key=lambda item: item[0])[: max(room, 0)]:
-            text = Text(
-                f"{name}  {stage}  {format_clock(time.monotonic() - begun)}  ", no_wrap=True, overflow="ellipsis"
-            )
+        at_work.sort(key=lambda item: item[0])  # by the time at which the stage was begun
+        for begun, name, stage, row in at_work[: max(room, 0)]:
+            clock = format_clock(time.monotonic() - begun)
+            text = Text(f"{name}  {stage}  {clock}  ", no_wrap=True, overflow="ellipsis")
             yield text.append(row.step, style="cyan")
 
 

@@ -25,8 +25,9 @@ def format_losses(losses: Losses) -> Iterator[str]:
     for line in (*format_task_counts(losses.tasks, "will end"), *losses.describe_volumes()):
         yield click.style(line, fg="red")
     yield from format_ownerless_volumes(losses.ownerless)
-    if losses.unasked:
-        yield f"{host_list(losses.unasked, 60)} is not responding: any newer tasks there will be killed once it is back"
+    if losses.unasked:  # the agents that could not be asked for their tasks
+        silent_hosts = host_list(losses.unasked, width=60)
+        yield f"{silent_hosts} is not responding: any newer tasks there will be killed once it is back"
     elif not losses.tasks and not losses.volumes:
         yield "no task will end, and no volume will be released"
 
@@ -37,7 +38,7 @@ def format_task_counts(tasks: Iterable[Task], fate: str) -> Iterator[str]:
     for task in tasks:
         hosts[task.app].append(task.host)
     for app, names in sorted(hosts.items()):
-        yield f"{plural(len(names), 'task')} of {app} {fate}, on {host_list(sorted(set(names)), 60)}"
+        yield f"{plural(len(names), 'task')} of {app} {fate}, on {host_list(sorted(set(names)), width=60)}"
 
 
 def format_ownerless_volumes(volumes: Iterable[Volume]) -> Iterator[str]:

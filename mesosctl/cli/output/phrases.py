@@ -36,4 +36,5 @@ def get_added_kind(result: Result) -> str:
 
 def format_on_hosts(hosts: Sequence[str], total: int) -> str:
     """Return `on` and the names of the hosts, or `on 5 hosts` if they are all of the run's `total` hosts."""
-    return f"on {plural(total, 'host') if len(hosts) == total > 1 else host_list(hosts, 40)}"
+    is_all_hosts = len(hosts) == total and total > 1
+    return f"on {plural(total, 'host') if is_all_hosts else host_list(hosts, width=40)}"

@@ -34,4 +34,4 @@ def describe_restarts(dry_runs: Sequence[Report]) -> Iterator[str]:
 
 
 def _format_hosts(hosts: Sequence[str]) -> str:
-    return host_list(dict.fromkeys(hosts), 60)
+    return host_list(dict.fromkeys(hosts), width=60)

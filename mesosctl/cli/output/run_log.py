@@ -74,7 +74,8 @@ class StageLog:
         self._end_step(host)
         self._steps[host] = resource
         if resource not in self._timers:
-            timer = self._timers[resource] = threading.Timer(SLOW_STEP, self._report_slow, [resource])
+            timer = threading.Timer(SLOW_STEP, self._report_slow, args=[resource])
+            self._timers[resource] = timer
             timer.daemon = True
             timer.start()
 
@@ -135,11 +136,11 @@ def _format_changes(changes: Mapping[Result, set[str]], format_hosts: Callable[[
 
     # Only a group of new files can have several members, so only a real directory is ever printed.
     for (common_directory, _), results in groups.items():
-        place = format_hosts(changes[results[0]])
+        on_hosts = format_hosts(changes[results[0]])
         if len(results) >= COUNTED_FROM:
-            yield f"created {len(results)} files in {common_directory} {place}"
+            yield f"created {len(results)} files in {common_directory} {on_hosts}"
         else:
-            yield from (f"{describe_change(result)} {place}" for result in results)
+            yield from (f"{describe_change(result)} {on_hosts}" for result in results)
 
 
 class VerboseLog:

@@ -95,8 +95,8 @@ class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
 class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
     def show_plan(self, plan: SecretRemovalPlan, *, dry_run: bool) -> None:
         if plan.secret.used_by:
-            users = ", ".join(map(plan.secret.describe_user, plan.secret.used_by))
-            echo(f"No new tasks of {users} will start until the secret is set again.", escape=True)
+            consumers = ", ".join(map(plan.secret.describe_user, plan.secret.used_by))
+            echo(f"No new tasks of {consumers} will start until the secret is set again.", escape=True)
         if dry_run:
             echo(f"{self._name} would be removed", escape=True)
 
@@ -110,7 +110,9 @@ class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
 def show_secrets(secrets: Sequence[SecretStatus], cluster: str) -> None:
     """Print the table of `secret list`, and then any problems that Marathon reports with the secrets."""
     if secrets:
-        print_table([("NAME", "CHANGED (UTC)", "BY", "USED BY"), *map(_build_row, secrets)], fold=3)
+        heading = ("NAME", "CHANGED (UTC)", "BY", "USED BY")
+        # If the table is too wide, the last column continues on a second line.
+        print_table([heading, *map(_build_row, secrets)], fold=heading.index("USED BY"))
     else:
         echo(f"{cluster} has no secrets for this login. Add one: mesosctl secret set GROUP/NAME", escape=True)
     for problem in dict.fromkeys(secret.problem for secret in secrets if secret.problem):
@@ -130,9 +132,9 @@ def build_secret_document(secret: SecretStatus) -> dict[str, object]:
 
 def _build_row(secret: SecretStatus) -> tuple[str, ...]:
     # `used_by` has the ids of the apps and jobs that use the secret.
-    users = (f"{id} (old value)" if id in secret.outdated else secret.describe_user(id) for id in secret.used_by)
+    consumers = (f"{id} (old value)" if id in secret.outdated else secret.describe_user(id) for id in secret.used_by)
     changed = _format_to_minute(secret.changed_at) + (" (rolled back)" if secret.rolled_back else "")
-    return secret.name, changed, secret.changed_by or "-", ", ".join(users)
+    return secret.name, changed, secret.changed_by or "-", ", ".join(consumers)
 
 
 def _format_to_minute(time: str) -> str:

@@ -31,6 +31,8 @@ from mesosctl.tasks.status import Description, HostStatus, ServiceState
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 
 COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
+_MODE_WIDTH = 12
+_HOST_LIST_WIDTH = 60
 DOWN = ("unreachable", "refused", "timeout", "connection-lost")
 """The causes of failure for which a host is shown as down.
 
@@ -64,10 +66,13 @@ def _format_service_table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
 
     A host that could not be queried, or that has no services, gets a row that says so.
     """
-    name_width = max(4, *(len(host.host) for host in hosts)) + 2
-    service_width = max(12, *(len(service.name) for host in hosts for service in host.services), 0) + 2
+    # Each of the first two columns has a minimum width, and is followed by a gap of two spaces.
+    name_width = max(len("HOST"), *(len(host.host) for host in hosts)) + 2
+    service_names = [service.name for host in hosts for service in host.services]
+    service_width = max([12, *map(len, service_names)]) + 2
+
     head = f"{'HOST':<{name_width}}{'SERVICE':<{service_width}}{'STATE':<11}{'ENABLED':<9}{'SINCE':<14}"
-    yield f"{head}{'MODE':<12}CLIENTS"
+    yield f"{head}{'MODE':<{_MODE_WIDTH}}CLIENTS"
 
     for host in hosts:
         for service in host.services:
@@ -90,15 +95,17 @@ def _format_restarts(service: ServiceState) -> str:
 
 def _format_mode(host: HostStatus, service: str) -> str:
     """Return the last columns of a service's row: its mode, such as `leader`, and ZooKeeper's number of clients."""
-    standing = next(
-        (host.standings.get(component.role) for component in COMPONENTS if component.service == service), None
-    )
+    # A "standing" is what a service reports about itself. A host has one for each of its roles.
+    standings = (host.standings.get(component.role) for component in COMPONENTS if component.service == service)
+    standing = next(standings, None)
     if not standing:
         return ""
 
     state = standing.state
     clients = str(standing.connections) if isinstance(standing, ZooKeeperMember) else ""
-    return (state if state.works else click.style(state, fg="red")) + " " * (12 - len(state)) + clients
+    mode = state if state.works else click.style(state, fg="red")
+    padding = " " * (_MODE_WIDTH - len(state))  # computed without the colour codes
+    return mode + padding + clients
 
 
 def _format_host_problems(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
@@ -110,7 +117,7 @@ def _format_host_problems(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
         problems += host.problems
 
     for problem in merge_problems(problems):
-        head = click.style(f"{host_list(problem.hosts, 60)}: {problem.id}: ", fg="red")
+        head = click.style(f"{host_list(problem.hosts, _HOST_LIST_WIDTH)}: {problem.id}: ", fg="red")
         yield ""
         yield head + problem.text.replace("\n", "\n  ")
         if problem.fix:
@@ -154,7 +161,10 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     if ports := list_unprotected_ports(cluster):
         yield f"Ports that need no password: {', '.join(map(str, ports))}; see mesosctl check"
     yield from _format_tunnel_commands(cluster, plan_tunnels(cluster, status))
-    yield from _format_out_of_date(status) if status.out_of_date else format_login_hints(cluster)
+    if status.out_of_date:
+        yield from _format_out_of_date(status)
+    else:
+        yield from format_login_hints(cluster)
 
     if not status.green:
         yield "Run mesosctl doctor to see the causes and how to fix them"
@@ -165,9 +175,9 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
 
 def _format_out_of_date(status: ClusterStatus) -> Iterator[str]:
     """Yield the warning that the inventory or the secrets on this machine are out of date, if they are."""
-    if refusal := status.out_of_date:
-        yield click.style(refusal.text[0].upper() + refusal.text[1:], fg="yellow", bold=True)
-        yield f"  → {refusal.fix}"
+    if problem := status.out_of_date:
+        yield click.style(problem.text[0].upper() + problem.text[1:], fg="yellow", bold=True)
+        yield f"  → {problem.fix}"
 
 
 def _format_tunnel_commands(cluster: Cluster, pages: Sequence[ForwardedPage]) -> Iterator[str]:
@@ -178,12 +188,12 @@ def _format_tunnel_commands(cluster: Cluster, pages: Sequence[ForwardedPage]) ->
     is_default_inventory = Path(os.environ.get(find.VARIABLE) or find.DEFAULT).resolve() == cluster.path.resolve()
     inventory = [] if is_default_inventory else ["-i", str(cluster.path)]
 
-    for via in dict.fromkeys(page.via for page in pages):
-        pages_via_host = [page for page in pages if page.via == via]
-        places = " and ".join(f"{page.title} at {page.url}" for page in pages_via_host)
+    for via_host in dict.fromkeys(page.via for page in pages):
+        pages_via_host = [page for page in pages if page.via == via_host]
+        titles_and_urls = " and ".join(f"{page.title} at {page.url}" for page in pages_via_host)
         forwardings = [word for page in pages_via_host for word in ("-L", page.forwarding)]
-        yield f"To open {places} through SSH, keep this running:"
-        yield COMMAND + shlex.join(["ssh", *inventory, via, "-N", *forwardings])
+        yield f"To open {titles_and_urls} through SSH, keep this running:"
+        yield COMMAND + shlex.join(["ssh", *inventory, via_host, "-N", *forwardings])
 
 
 def format_login_hints(cluster: Cluster) -> Iterator[str]:
@@ -198,7 +208,12 @@ def _format_health(description: Description, failed_hosts: frozenset[str]) -> st
     """Return the text of a component's line in the summary. `failed_hosts` are those that could not be queried."""
     silent = [name for name in description.missing if name in failed_hosts]
     absent = [name for name in description.missing if name not in failed_hosts]
+
     parts = [click.style(description.verdict, fg=COLOURS[description.level], bold=True), *description.details]
-    parts += [f"not participating: {host_list(absent, 60)}"] if absent else []
-    parts += [f"did not respond: {host_list(silent, 60)}"] if silent else []
-    return "; ".join([*parts, click.style(description.trouble, fg="red")] if description.trouble else parts)
+    if absent:
+        parts.append(f"not participating: {host_list(absent, _HOST_LIST_WIDTH)}")
+    if silent:
+        parts.append(f"did not respond: {host_list(silent, _HOST_LIST_WIDTH)}")
+    if description.trouble:
+        parts.append(click.style(description.trouble, fg="red"))
+    return "; ".join(parts)
