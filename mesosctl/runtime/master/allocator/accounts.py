@@ -38,9 +38,9 @@ class _Refusals:
     def __init__(self) -> None:
         self.filters: list[Filter] = []
         self.seen: Resources | None = None
-        """The agent's `free` resources when the filters last covered all that the framework could get of them.
+        """The agent's `free` resources at the last time that the filters covered everything the framework could get.
 
-        `Resources` are immutable, so the same object means that nothing has changed.
+        `Resources` are immutable, so if `free` is still this same object, nothing has changed.
         """
         self.seen_until = 0.0
         """When the first of the filters expires, and with it the result cached in `seen`."""
@@ -139,9 +139,9 @@ class FrameworkAccount:
         return any(refused.resources.contains(resources) for refused in refusals.filters)
 
     def cache_refusal(self, role: str, agent: AgentAccount) -> None:
-        """Remember that the filters cover all that the framework could get of an agent.
+        """Remember that the filters cover everything that the framework could get of an agent.
 
-        Later cycles then skip the agent cheaply, until its free resources change or a filter expires.
+        Later allocation cycles then skip the agent cheaply, until its free resources change or a filter expires.
         """
         refusals = self._refusals[role][agent.id]
         refusals.seen = agent.free
@@ -175,7 +175,10 @@ class AgentAccount:
     total: Resources
     active: bool = True
     used: dict[str, Resources] = field(default_factory=dict)
-    """The offered and used resources, with `allocation_info`, by framework id. The framework may be unknown so far."""
+    """The offered and used resources, with `allocation_info`, by framework id.
+
+    This may include frameworks that the allocator does not know yet.
+    """
     withheld: Withheld = field(default_factory=Withheld)
     """The resources that the agent has asked the master not to offer for now."""
 
@@ -183,15 +186,18 @@ class AgentAccount:
         self.recount()
 
     def recount(self) -> None:
-        """Recompute `free`, the unused resources that are not withheld, and `gpus`, whether the agent has any GPUs."""
+        """Recompute two attributes: `free` and `gpus`.
+
+        `free` has the unused resources that are not withheld, and `gpus` tells whether the agent has any GPUs.
+        """
         self.free = self.compute_unused()
         if self.withheld.disks or self.withheld.ports or self.withheld.everything:
             self.free = without_withheld(self.free, self.withheld)
         self.gpus = bool(self.total.select_by_name("gpus"))
 
     def compute_unused(self) -> Resources:
-        """Return the resources that no framework holds, and all shared volumes, which can be used any number of
-        times.
+        """Return the resources that no framework holds, and all shared volumes, since these can always be used
+        again.
         """
         shared = self.total.select_shared()
         unused = self.total - shared
@@ -202,6 +208,7 @@ class AgentAccount:
     def take(self, framework_id: str, resources: Resources) -> None:
         """Give free resources, which have `allocation_info`, to a framework."""
         self.used[framework_id] = self.used.get(framework_id, Resources()) + resources
+        # Shared volumes stay free.
         self.free -= resources.filter(lambda kind: kind.shared is None).to_unallocated()
 
     def is_in_other_region(self, domain: DomainInfo | None) -> bool:

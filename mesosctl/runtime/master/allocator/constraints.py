@@ -134,7 +134,10 @@ def _compile_regex_test(pattern: str, expected_outcome: MatchOutcome, regex_size
 
 
 def _make_text_test(holds: Callable[[str], bool], *, without: bool) -> Callable[[_Value], bool]:
-    """Return a function that applies `holds` to the text of a value. `without` is its result if there is no value."""
+    """Return a function that applies `holds` to the text of a value.
+
+    That function returns `if_missing` if the agent has no such value, and True for an attribute that is not text.
+    """
 
     def test(value: _Value) -> bool:
         if value is None:

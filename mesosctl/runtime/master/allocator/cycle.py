@@ -53,15 +53,13 @@ class Cycle:
     def __post_init__(self) -> None:
         self._minimum = [Quantities.from_floats(amounts) for amounts in self.options.min_allocatable]
         self._shared_given: dict[str, Resources] = {}
-        """The shared volumes that have been given out in this cycle, by agent id. Each is given out only once a
-        cycle.
-        """
+        """The shared volumes that this cycle has given out, by agent id. Each is given out only once in a cycle."""
 
     def meet_guarantees(self, agent: AgentAccount) -> None:
         """Give an agent's resources to the roles whose guarantee is not met, if it has some that they need.
 
-        A framework gets what its role lacks, further open resources as far as quota allows, and all the resources that
-        are not open.
+        A framework gets the open resources that its role lacks, more of them as far as quota allows, and all the
+        resources that are not open.
         """
         for role in self.roles.order():
             for framework_id in self.roles.frameworks(role):
@@ -79,8 +77,9 @@ class Cycle:
                     self._give_if_acceptable(turn, agent, turn.available - open_resources + needed + extra)
 
     def share_out(self, agent: AgentAccount) -> None:
-        """Give an agent's remaining resources to frameworks, as far as quota allows, beginning with the smallest
-        share.
+        """Give an agent's remaining resources to frameworks, as far as quota allows.
+
+        The role and the framework that hold the smallest share of the cluster come first.
         """
         for role in self.roles.order():
             if not agent.free:
@@ -121,8 +120,9 @@ class Cycle:
     def _cut_to_quota(self, role: str, resources: Resources, for_guarantee: Quantities) -> Resources:
         """Return the part of some open resources that a role may get.
 
-        It must stay within the role's limits, and leave what the unmet guarantees of all roles need. `for_guarantee` is
-        what the role gets in the same offer to meet its own guarantee, which also counts against its limits.
+        That part must stay within the role's limits, and leave what the unmet guarantees of all roles need.
+        `for_guarantee` is what the role gets in the same offer to meet its own guarantee, which also counts against its
+        limits.
         """
         remaining = self.quota.compute_room_under_limits(role)
         if remaining is not None:
@@ -135,9 +135,7 @@ class Cycle:
         return resources
 
     def _give_if_acceptable(self, turn: Turn, agent: AgentAccount, resources: Resources) -> None:
-        """Give resources to the framework, unless they are below its minimum offer size or covered by one of its
-        filters.
-        """
+        """Give resources to the framework, unless they are below its minimum offer size or a filter covers them."""
         minimum = turn.framework.minimum(turn.role, self._minimum)
         if not resources or not _reaches_minimum(resources, minimum):
             return
@@ -159,10 +157,10 @@ def _reaches_minimum(resources: Resources, minimum: list[Quantities]) -> bool:
 
 
 def _cut_to_bounds(scalars: Resources, bounds: Mapping[str, int], *, others: bool) -> Resources:
-    """Reduce scalar resources so that the total of each name is within its bound, which is in thousandths.
+    """Reduce scalar resources so that the total of each name, such as `cpus`, is within its bound.
 
-    `others` says whether to keep the resources that have no bound. A resource that cannot be split, such as a MOUNT
-    disk or a shared volume, is left out if it does not fit.
+    The bounds are in thousandths. `keep_unbounded` says whether to keep the resources that have no bound. A resource
+    that cannot be split, such as a MOUNT disk or a shared volume, is left out if it does not fit.
     """
     taken = Quantities()
 

@@ -137,6 +137,7 @@ class _Role:
         self.parts = Claims(cluster)
         """The claims of the child roles by name, and one claim, `_ITSELF`, for all of this role's own frameworks."""
         self.below: dict[str, _Role] = {}
+        """The nodes of the child roles, by the last part of their names."""
 
 
 class RoleTree:
@@ -198,9 +199,7 @@ class RoleTree:
                 yield from self._walk(role.below[name])
 
     def _refresh_path(self, role: str) -> None:
-        """Update whether a role and each of its ancestors is active, and delete those of them that have become
-        empty.
-        """
+        """Update whether a role and each of its ancestors is active, and delete the nodes that have become empty."""
         self._order = None
         for node, name in reversed(list(self._walk_to_role(role))):
             if name == _ITSELF:

@@ -39,7 +39,10 @@ class Allocator:
     """
 
     def __init__(self, clock: Clock, options: AllocatorOptions, random: Random | None = None) -> None:
-        """`random` shuffles the agents in each cycle, so that the first ones have no advantage."""
+        """Create an empty allocator.
+
+        `random` shuffles the agents in each cycle, so that the first ones have no advantage.
+        """
         self._clock = clock
         self._options = options
         self._random = random or Random()
@@ -52,6 +55,7 @@ class Allocator:
         self._whitelist: frozenset[str] | None = None
         self._paused_until = 0.0
         self._awaited_agents = 0.0
+        """After a failover, the number of agents that must be back to end the pause before `_paused_until`."""
 
         self.freed: Callable[[str], None] = lambda agent_id: None
         """Called with the id of an agent on which resources have become free, so that the master allocates it soon.
@@ -186,7 +190,8 @@ class Allocator:
     def withhold(self, agent_id: str, withheld: Withheld) -> None:
         """Replace the set of an agent's resources that must not be offered for now."""
         if withheld.containers != self._agents[agent_id].withheld.containers:
-            # The offers now say something else about the agent's Docker engine, although their resources are the same.
+            # `containers` tells whether the agent's Docker engine is down, which its offers show. A framework that has
+            # declined the same resources may want them now.
             self.drop_filters(agent_id)
         self._agents[agent_id].withheld = withheld
         self._agents[agent_id].recount()
@@ -209,12 +214,11 @@ class Allocator:
     def recover_resources(
         self, framework_id: str, agent_id: str, resources: Resources, filters: Filters | None = None
     ) -> None:
-        """Free resources of a framework, because they were declined, rescinded or left over, or because their task
-        ended.
+        """Free resources of a framework that were declined, rescinded or left over, or whose task has ended.
 
-        Pass `filters` if the framework declined the resources or left them over in an ACCEPT. It is then not offered
-        the same or fewer resources of that agent in that role for `refuse_seconds`. The default, which also replaces a
-        negative value, is 5 seconds, and the maximum is 365 days. With 0, no filter is set.
+        Pass `filters` if the framework declined the resources or left them over in an ACCEPT. The framework is then not
+        offered the same or fewer resources of that agent in that role for `refuse_seconds`. The default, which also
+        replaces a negative value, is 5 seconds, and the maximum is 365 days. With 0, no filter is set.
 
         Nothing happens if the agent is unknown or the framework holds nothing there. Raises ResourcesError, and changes
         nothing, if the framework holds less than `resources`.
@@ -258,6 +262,7 @@ class Allocator:
 
     def add_shared_copies(self, framework_id: str, agent_id: str, copies: Resources) -> None:
         """Count extra uses of shared volumes. An offer contains such a volume once, but several tasks may use it."""
+        # The amount of a shared volume is its number of copies. In each pass, take one copy of each volume.
         while copies:
             single_copies = copies.map(lambda kind, amount: 1)
             self._take(framework_id, self._agents[agent_id], single_copies, grant=False)
@@ -267,6 +272,7 @@ class Allocator:
         """Count the active filters of all frameworks by role."""
         counts = Counter[str]()
         for framework in self._frameworks.values():
+            # A role without filters is listed too, with 0.
             counts.update(dict.fromkeys(framework.roles, 0))
             for role, count in framework.count_filters(self._clock.monotonic()):
                 counts[role] += count
@@ -284,7 +290,10 @@ class Allocator:
         self._set_total(agent, apply_conversions(agent.total, conversions))
 
     def _take(self, framework_id: str, agent: AgentAccount, resources: Resources, *, grant: bool) -> None:
-        """Add resources of a framework to all accounts."""
+        """Add resources of a framework to all accounts.
+
+        `grant` is set for a new offer. The number of grants breaks ties in the order of fairness.
+        """
         if not resources:
             return
         agent.take(framework_id, resources)
@@ -295,7 +304,9 @@ class Allocator:
             self._quota.use(role, sum_open_resources(held))
 
     def _release(self, framework_id: str, agent: AgentAccount, resources: Resources) -> None:
-        """Remove resources of a framework from all accounts, except `agent.free`."""
+        """Remove resources of a framework from all accounts. The caller must then update `agent.free` with
+        `recount`.
+        """
         for role, held in resources.allocations().items():
             self._roles.release(role, framework_id, held.quantities())
             self._quota.give_back(role, sum_open_resources(held))
