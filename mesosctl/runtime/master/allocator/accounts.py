@@ -81,8 +81,13 @@ class FrameworkAccount:
                 alternatives = minimum.quantities
                 self._minimum[role] = [Quantities.from_scalars(alternative.quantities) for alternative in alternatives]
 
-        previously_suppressed, self.suppressed = self.suppressed, set(suppressed) & self.roles
-        self.drop_role_filters((self._refusals.keys() - self.roles) | (previously_suppressed - self.suppressed))
+        previously_suppressed = self.suppressed
+        self.suppressed = set(suppressed) & self.roles
+        left_roles = self._refusals.keys() - self.roles
+        revived_roles = previously_suppressed - self.suppressed
+        self.drop_role_filters(left_roles | revived_roles)
+
+        # With other capabilities the framework may be able to use more, so the cached results are out of date.
         for agents in self._refusals.values():
             for refusals in agents.values():
                 refusals.seen = None
@@ -107,11 +112,16 @@ class FrameworkAccount:
         """Check whether the framework's offer constraints for a role exclude an agent."""
         if role not in self._constraints:
             return False
+
         key = role, agent.id
-        cached = self._excluded.get(key)
-        if cached is None or cached[0] is not agent.info:
-            cached = self._excluded[key] = agent.info, excludes(self._constraints, role, agent.info)
-        return cached[1]
+        if cached := self._excluded.get(key):
+            tested_info, is_excluded = cached
+            if tested_info is agent.info:
+                return is_excluded
+
+        is_excluded = excludes(self._constraints, role, agent.info)
+        self._excluded[key] = agent.info, is_excluded
+        return is_excluded
 
     def minimum(self, role: str, default: list[Quantities]) -> list[Quantities]:
         """Return the minimum sizes of an offer in a role. An offer must reach at least one of them."""

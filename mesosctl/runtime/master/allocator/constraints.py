@@ -31,7 +31,8 @@ def compile_constraints(constraints: OfferConstraints | None, regex_size: int) -
     constraints are invalid.
     """
     by_role: dict[str, _Groups] = {}
-    for role, role_constraints in (constraints.role_constraints if constraints else {}).items():
+    constraints_by_role = constraints.role_constraints if constraints else {}
+    for role, role_constraints in constraints_by_role.items():
         if not role_constraints.groups:
             raise ValueError(
                 f"'OfferConstraints::role_constraints' has an empty 'RoleConstraints::groups' for role {role}"
@@ -107,13 +108,14 @@ def _compile_predicate(predicate: AttributeConstraint.Predicate, regex_size: int
     if predicate.not_exists:
         return lambda value: value is None
     if equals := predicate.text_equals:
-        return _make_text_test(lambda text: text == equals.value, without=False)
+        return _make_text_test(lambda text: text == equals.value, if_missing=False)
     if differs := predicate.text_not_equals:
-        return _make_text_test(lambda text: text != differs.value, without=True)
+        return _make_text_test(lambda text: text != differs.value, if_missing=True)
     if matches := predicate.text_matches:
-        return _make_text_test(_compile_regex_test(matches.regex, MatchOutcome.MATCH, regex_size), without=False)
+        return _make_text_test(_compile_regex_test(matches.regex, MatchOutcome.MATCH, regex_size), if_missing=False)
     if differs_from := predicate.text_not_matches:
-        return _make_text_test(_compile_regex_test(differs_from.regex, MatchOutcome.MISMATCH, regex_size), without=True)
+        mismatches = _compile_regex_test(differs_from.regex, MatchOutcome.MISMATCH, regex_size)
+        return _make_text_test(mismatches, if_missing=True)
     raise ValueError("Unknown predicate type")
 
 
@@ -133,7 +135,7 @@ def _compile_regex_test(pattern: str, expected_outcome: MatchOutcome, regex_size
     return lambda text: match_whole(pattern, text) is expected_outcome
 
 
-def _make_text_test(holds: Callable[[str], bool], *, without: bool) -> Callable[[_Value], bool]:
+def _make_text_test(holds: Callable[[str], bool], *, if_missing: bool) -> Callable[[_Value], bool]:
     """Return a function that applies `holds` to the text of a value.
 
     That function returns `if_missing` if the agent has no such value, and True for an attribute that is not text.
@@ -141,7 +143,7 @@ def _make_text_test(holds: Callable[[str], bool], *, without: bool) -> Callable[
 
     def test(value: _Value) -> bool:
         if value is None:
-            return without
+            return if_missing
         if isinstance(value, str):
             return holds(value)
         return value.text is None or holds(value.text.value)

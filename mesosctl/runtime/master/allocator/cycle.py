@@ -71,7 +71,7 @@ class Cycle:
                     continue
 
                 open_resources = turn.available.filter(is_open)
-                needed = _cut_to_bounds(open_resources, missing, others=False)
+                needed = _cut_to_bounds(open_resources, missing, keep_unbounded=False)
                 if needed:
                     extra = self._cut_to_quota(role, open_resources - needed, needed.quantities())
                     self._give_if_acceptable(turn, agent, turn.available - open_resources + needed + extra)
@@ -88,7 +88,7 @@ class Cycle:
                 turn = self._make_turn(agent, role, framework_id)
                 if turn is not None:
                     open_resources = turn.available.filter(is_open)
-                    allowed = self._cut_to_quota(role, open_resources, Quantities())
+                    allowed = self._cut_to_quota(role, open_resources, for_guarantee=Quantities())
                     self._give_if_acceptable(turn, agent, turn.available - open_resources + allowed)
 
     def _make_turn(self, agent: AgentAccount, role: str, framework_id: str) -> Turn | None:
@@ -127,11 +127,11 @@ class Cycle:
         remaining = self.quota.compute_room_under_limits(role)
         if remaining is not None:
             bounds = {name: amount - for_guarantee.get(name, 0) for name, amount in remaining.items()}
-            resources = _cut_to_bounds(resources, bounds, others=True)
+            resources = _cut_to_bounds(resources, bounds, keep_unbounded=True)
 
         surplus = self.quota.compute_surplus()
         if surplus is not None:
-            resources = _cut_to_bounds(resources, surplus, others=False)
+            resources = _cut_to_bounds(resources, surplus, keep_unbounded=False)
         return resources
 
     def _give_if_acceptable(self, turn: Turn, agent: AgentAccount, resources: Resources) -> None:
@@ -156,7 +156,7 @@ def _reaches_minimum(resources: Resources, minimum: list[Quantities]) -> bool:
     return any(quantities.contains(alternative) for alternative in minimum)
 
 
-def _cut_to_bounds(scalars: Resources, bounds: Mapping[str, int], *, others: bool) -> Resources:
+def _cut_to_bounds(scalars: Resources, bounds: Mapping[str, int], *, keep_unbounded: bool) -> Resources:
     """Reduce scalar resources so that the total of each name, such as `cpus`, is within its bound.
 
     The bounds are in thousandths. `keep_unbounded` says whether to keep the resources that have no bound. A resource
@@ -167,7 +167,7 @@ def _cut_to_bounds(scalars: Resources, bounds: Mapping[str, int], *, others: boo
     def fit(kind: ResourceKind, amount: Amount) -> Amount:
         size = kind.quantity(amount)
         if kind.name not in bounds:
-            return amount if others else 0
+            return amount if keep_unbounded else 0
         room = max(bounds[kind.name] - taken.get(kind.name, 0), 0)
         if size > room and (kind.whole or kind.shared is not None):
             return 0

@@ -74,7 +74,8 @@ class Claims:
         """Add resources to a claim. With `grant`, also count one more grant, which is used to break ties."""
         claim = self._get_or_create(name)
         claim.held.add(amounts)
-        claim.grants += grant
+        if grant:
+            claim.grants += 1
         self._update_rank(claim)
 
     def release(self, name: str, amounts: Mapping[str, int]) -> None:
@@ -111,7 +112,7 @@ class Claims:
                 self._update_rank(claim)
         if self._order is None:
             ranks = sorted(claim.rank for claim in self._claims.values() if claim.active)
-            self._order = [rank[-1] for rank in ranks]
+            self._order = [name for _share, _grants, name in ranks]
         return self._order
 
     def _get_or_create(self, name: str) -> _Claim:
@@ -152,8 +153,8 @@ class RoleTree:
 
     def set_weight(self, role: str, weight: float) -> None:
         self._weights[role] = weight
-        above, _, name = role.rpartition("/")
-        if (parent := self._find(above)) and name in parent.below:
+        parent_path, _, name = role.rpartition("/")
+        if (parent := self._find(parent_path)) and name in parent.below:
             parent.parts.set_weight(name, weight)
         self._order = None
 
@@ -206,7 +207,8 @@ class RoleTree:
                 node.parts.activate(name, node.frameworks.has_active())
                 continue
             child = node.below[name]
-            node.parts.activate(name, bool(child.parts.order()))
+            has_active_claims = bool(child.parts.order())
+            node.parts.activate(name, has_active_claims)
             if child.parts.is_empty() and child.frameworks.is_empty():
                 del node.below[name]
 
@@ -225,7 +227,8 @@ class RoleTree:
         yield node, _ITSELF
 
     def _get_or_create_node(self, role: str) -> _Role:
-        return list(self._walk_to_role(role))[-1][0]
+        node, _ = list(self._walk_to_role(role))[-1]
+        return node
 
     def _find(self, path: str) -> _Role | None:
         """Return the node of a role without creating it, or None if there is none."""

@@ -97,7 +97,7 @@ class Allocator:
         previous_roles = framework.roles
         framework.update(info, suppressed, constraints or {})
         for role in previous_roles - framework.roles:
-            self._roles.activate(role, framework_id, False)
+            self._roles.activate(role, framework_id, active=False)
         self._update_active_roles(framework_id)
 
     def remove_framework(self, framework_id: str) -> None:
@@ -142,7 +142,8 @@ class Allocator:
         """Tell the role tree in which of its roles a framework is waiting for offers."""
         framework = self._frameworks[framework_id]
         for role in framework.roles:
-            self._roles.activate(role, framework_id, framework.active and role not in framework.suppressed)
+            wants_offers = framework.active and role not in framework.suppressed
+            self._roles.activate(role, framework_id, active=wants_offers)
 
     # Agents.
 
@@ -239,7 +240,9 @@ class Allocator:
         if framework is None or filters is None or filters.refuse_seconds == 0:
             return
         seconds = filters.refuse_seconds if filters.refuse_seconds > 0 else Filters().refuse_seconds
-        until = self._clock.monotonic() + max(min(seconds, _LONGEST_FILTER), self._options.allocation_interval)
+        # A filter must last until the next periodic cycle at least.
+        seconds = max(min(seconds, _LONGEST_FILTER), self._options.allocation_interval)
+        until = self._clock.monotonic() + seconds
         for role, refused in resources.allocations().items():
             framework.add_filter(role, agent_id, Filter(until, refused.to_unallocated()))
 
@@ -383,7 +386,10 @@ class Allocator:
         for agent in agents:
             cycle.share_out(agent)
 
-        return [Allocation(*key, resources) for key, resources in allocated_resources.items()]
+        return [
+            Allocation(framework_id, role, agent_id, resources)
+            for (framework_id, role, agent_id), resources in allocated_resources.items()
+        ]
 
     def _is_offerable(self, agent: AgentAccount) -> bool:
         return agent.active and (self._whitelist is None or agent.info.hostname in self._whitelist)
