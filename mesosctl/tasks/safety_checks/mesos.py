@@ -5,10 +5,11 @@ stop tasks, because agents register again with a master whose registry is empty.
 
 mesosctl's own ("bundled") master keeps the registry in ZooKeeper, or in a file in its work_dir if there is no
 ZooKeeper. The number of masters does not matter to it. Apache Mesos keeps the registry in a replicated log in the
-work_dir of every master. There, one step may change either the masters or the quorum, and the quorum only by one
-(Mesos' "Operational Guide", "Changing the master quorum").
+work_dir of every master. With such a log, one step may change either the masters or the quorum, and the quorum only by
+one (Mesos' "Operational Guide", "Changing the master quorum").
 
-`facts` is what each reachable host has reported, by host name.
+A master's *runtime* is `bundled` or `apache`. `facts` is what each reachable host has reported, by host name. In it,
+`mesos.data` has the paths of the registries that exist on the host.
 """
 
 from __future__ import annotations
@@ -104,8 +105,9 @@ def _locate_declared_registry(cluster: Cluster, host: Host, kind: str) -> str:
 
 
 def _locate_registry(kind: str, flags: Mapping[str, str], zk_path: str) -> str:
-    """Return the location of the registry for a runtime and its flags: a path, `ZooKeeper at PATH`, or "" for
-    memory.
+    """Return the location of the registry for a runtime and its flags.
+
+    The result is a path, `ZooKeeper at PATH`, or "" if the registry is only in memory.
     """
     if flags.get("registry") == "in_memory":
         return ""
@@ -115,9 +117,7 @@ def _locate_registry(kind: str, flags: Mapping[str, str], zk_path: str) -> str:
 
 
 def _was_moved(old: str, new: str, facts: Facts) -> bool:
-    """Whether a registry on disk needs no move: the old path has none, or the operator has copied it to the new
-    path.
-    """
+    """Whether a registry on disk needs no move: the old path has none, or the operator has already copied it."""
     return old.startswith("/") and (old not in facts.mesos.data or new in facts.mesos.data)
 
 
@@ -154,6 +154,7 @@ def _check_unreached_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> It
         return
 
     are_all_new = all(_get_log_quorum(facts[name]) is None for name in reached)
+    # The argument "" says that the host has no master installed so far.
     kinds = {runtime.predict_runtime(cluster, facts[name], "mesos-master", "") for name in reached}
     if are_all_new and kinds != {tarball.BUNDLED}:
         unseen = [name for name in masters if name not in facts]
@@ -175,6 +176,7 @@ def _check_quorum_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     same step.
     """
     masters = {host.name for host in cluster.with_role(Role.MASTER)}
+    # The present quorum of each host that has a replicated log, by host name.
     configured = {
         name: quorum for name, host_facts in facts.items() if (quorum := _get_log_quorum(host_facts)) is not None
     }
@@ -222,6 +224,9 @@ def _make_quorum_from_one_refusal(cluster: Cluster, before: list[str], count: in
 
 
 def _make_quorum_to_one_refusal(stays: list[str], goes: list[str]) -> Problem:
+    """Return the refusal for shrinking to the single master in `stays`. `goes` has the masters that would be
+    removed.
+    """
     return Problem(
         "mesos-quorum-to-one",
         (),

@@ -62,7 +62,7 @@ def suggest_address_settings(cluster: Cluster, hosts: Sequence[Host], facts: Map
 def check_addresses(
     cluster: Cluster, facts: Mapping[str, Facts], servers: Mapping[str, Facts] | None = None
 ) -> Iterator[Problem]:
-    """Refuse hosts whose address is wrong, or is listed in `lost_hosts`.
+    """Refuse hosts whose address is wrong, or is in `lost_hosts`, the inventory's list of blocked former hosts.
 
     All wrong addresses share one refusal, so that its suggested lines can be pasted together. `servers` has the facts
     of servers that the run does not change. They are checked too, because the run's hosts would be configured with
@@ -77,7 +77,8 @@ def check_addresses(
             reasons[host.name] = f"the other hosts cannot reach it at {host.address}"
 
     for host in cluster.hosts:
-        # Reading the inventory compares only the hosts' entries with lost_hosts, not their resolved addresses.
+        # The inventory's validation has compared only the entries with `lost_hosts`, not the addresses that they
+        # resolve to.
         if host.ip in cluster.lost_hosts:
             what = f"its address {host.ip} is in lost_hosts, so the other hosts would not answer it"
             yield Problem(HOST_ADDRESS, (host.name,), what, "if the lost machine is gone for good, delete it there")
@@ -113,5 +114,5 @@ def check_docker_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 
 
 def binds_address(cluster: Cluster, host: Host) -> bool:
-    """Whether a service of the host listens on `address`, not on all addresses."""
+    """Whether a service of the host listens on `host.address`, because the inventory sets no other address for it."""
     return bool(host.roles & {Role.ZOOKEEPER, Role.MASTER, Role.AGENT}) and not listens_elsewhere(cluster, host)

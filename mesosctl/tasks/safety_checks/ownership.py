@@ -31,9 +31,10 @@ SAME_SUBJECT = {"zookeeper-directory": "zookeeper-foreign"}
 def find_refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Problem]:
     """Return a refusal for each file, directory or port that belongs to another program.
 
-    Hosts with the same refusal are merged. `earlier` has the refusals of checks that know a specific program. If one of
-    those cannot be overridden, the matching refusal here is left out, so that it does not suggest `--accept`.
+    Hosts with the same refusal are merged. `earlier` has the refusals of checks that know a specific program. If such a
+    refusal cannot be overridden, the matching refusal here is left out, because it would suggest `--accept` in vain.
     """
+    # Pairs of (refusal id, host name).
     unacceptable = {
         (SAME_SUBJECT.get(refusal.id, refusal.id), name)
         for refusal in earlier
@@ -66,6 +67,7 @@ def _find_conflicts_on_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:
             case ForeignListener():
                 yield _make_port_refusal(occupant)
             case ForeignDirectory():
+                # `data` are files that look like the service's own data, and `others` are unrelated files.
                 if occupant.data:
                     parts.append(f"the content of {occupant.path} ({_format_names(occupant.data)})")
                 if occupant.others:
@@ -97,7 +99,7 @@ def _make_shared_directory_refusal(directory: ForeignDirectory) -> Problem:
     """Return the refusal for a directory that has files which its service did not write.
 
     mesosctl never changes the mode or owner of such a directory. So the refusal can be overridden only if the service
-    can use the directory as it is.
+    can use the directory as it is: it may write there, or its data is already there.
     """
     is_usable = directory.is_writable or bool(directory.data)
     fix = f"set {directory.key} to a directory of its own, such as {directory.path}/{directory.service}"

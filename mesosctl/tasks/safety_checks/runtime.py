@@ -35,8 +35,9 @@ def predict_runtime(cluster: Cluster, facts: Facts, program: str, present: str) 
 
 
 def detect_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> MarathonKind:
-    """Return which Marathon a cluster runs. It is the bundled one with every distribution, unless a host has
-    another.
+    """Return which Marathon a cluster runs.
+
+    It is the bundled one with every distribution of Mesos, unless a host already has Apache's Marathon.
     """
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return MarathonKind.BUNDLED

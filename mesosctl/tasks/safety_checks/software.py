@@ -19,8 +19,9 @@ from mesosctl.tasks.zookeeper import package
 
 SERVICES = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}
 OLDEST_KERNEL = 4, 12
-"""The oldest Linux for the bundled agent, which reads /proc/thread-self (3.17) and /proc/PID/ns/pid_for_children
-(4.12).
+"""The oldest Linux that the bundled agent supports.
+
+The agent reads /proc/thread-self, which came with 3.17, and /proc/PID/ns/pid_for_children, which came with 4.12.
 """
 
 
@@ -67,10 +68,10 @@ def check_maven_settings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 
 
 def _would_replace_foreign_zookeeper(cluster: Cluster, facts: Facts) -> bool:
-    """Whether mesosctl's default ZooKeeper release would replace a server of another version that it did not install.
+    """Whether mesosctl's default ZooKeeper release would replace a server of another version that others installed.
 
-    That release is used if the host has no ZooKeeper package and the inventory sets no tarball, so nobody has chosen
-    its version.
+    The default release (`PINNED_VERSION`) is used if the host has no ZooKeeper package and the inventory sets no
+    tarball. In that case, the operator has not chosen the version.
     """
     is_pinned = not cluster.zookeeper.tarball and package.choose_tarball(cluster, facts) is not None
     is_foreign = facts.zookeeper.config != "absent" and not facts.zookeeper.ours
@@ -109,6 +110,8 @@ def _check_preinstalled_programs(cluster: Cluster, facts: Mapping[str, Facts]) -
 
     for role, service in SERVICES.items():
         hosts = {host.name: facts[host.name].mesos for host in cluster.with_role(role) if host.name in facts}
+        # `strangers` are running programs that mesosctl has not started. `present` has the programs that exist at the
+        # declared path.
         missing = [
             name for name, mesos in hosts.items() if service in mesos.strangers and not mesos.present.get(service)
         ]

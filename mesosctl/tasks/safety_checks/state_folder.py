@@ -3,8 +3,8 @@
 The machine that runs mesosctl keeps each cluster's passwords and keys in a state folder, which is named after the
 cluster. A second cluster with the same name, such as one from a copied inventory, would get the first one's secrets.
 
-A mesosctl command normally gives such a cluster its own folder before this check runs. It cannot if the hosts that
-would show the difference are down, and an Ansible playbook never does.
+A mesosctl command normally gives such a cluster its own folder before this check runs. The command cannot do so if the
+hosts that would show the difference are down, and an Ansible playbook never does so.
 """
 
 from __future__ import annotations
@@ -44,7 +44,8 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
             "hosts replace all of those, first run `mesosctl state import FILE` with a backup or an export"
         )
         yield Problem(COPIED_INVENTORY, (), what, fix)
-    # Inventories are already registered for this folder, so the import may have been meant for their servers.
+    # The folder has been used with some inventory before, so the import may have been meant for that inventory's
+    # servers.
     elif ClusterState(cluster.state_dir).inventories.exists():
         fix = "for a separate cluster, choose another `name`. If these hosts replace all of those, it is the same one"
         yield Problem(COPIED_INVENTORY, (), what, fix, may_be_accepted=True)
@@ -58,6 +59,8 @@ def find_clusters_sharing_secrets(cluster: Cluster) -> Iterator[Problem]:
     state = ClusterState(cluster.state_dir)
     record = cluster.record or read_cached(state)
 
+    # Each state folder caches its cluster's record, which has the cluster's id and the addresses (`routes`) of its
+    # servers.
     for path in sorted(state.folder.parent.glob(f"*/{state.record.name}")):
         other_state = ClusterState(path.parent)
         shared = dict(_find_shared_secrets(state, other_state)) if other_state != state else {}

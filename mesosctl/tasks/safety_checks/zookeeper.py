@@ -4,6 +4,9 @@ They run before any host is changed, and compare the inventory with `facts`, whi
 reported, by host name. Each yields *refusals*, problems that stop the command. They cover foreign servers, unreadable
 or incomplete data, moves to another directory, and changes of server ids and ports. `zookeeper_members.py` checks
 changes of the ensemble's members.
+
+In a host's facts, `ours` means that mesosctl has written zoo.cfg, and `peers` are that file's `server.N` lines, by id.
+`find_place_before_move` returns None unless the server has data that must move or change its owner.
 """
 
 from __future__ import annotations
@@ -53,7 +56,7 @@ def _check_foreign_server(cluster: Cluster, host: Host, facts: Facts) -> Iterato
             )
             return
 
-    # `present` is not None only if the server has data that would have to move.
+    # mesosctl would have to move the foreign server's data.
     if not server.ours and zookeeper_place.find_place_before_move(cluster, facts) is not None:
         yield Problem(
             "zookeeper-foreign",
@@ -214,7 +217,10 @@ def _check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
 def _check_myid(
     cluster: Cluster, host: Host, facts: Facts, configured: Sequence[Mapping[int, Peer]]
 ) -> Iterator[Problem]:
-    """Refuse a `myid` that contradicts the inventory or the `configured` ensembles, and say which of them is wrong."""
+    """Refuse a `myid` that contradicts the inventory or the `configured` ensembles, and say what is to be corrected.
+
+    `configured` has each distinct list of servers in the hosts' zoo.cfg files.
+    """
     myid = _get_myid(cluster, facts)
     if not myid:
         return
@@ -228,7 +234,8 @@ def _check_myid(
 
     if len(configured_ids) == 1 and int(myid) not in configured_ids:
         [expected] = configured_ids
-        # An inventory that lists hosts by role declares no ids. It adopts the id in `myid` if no server has it yet.
+        # An inventory that lists hosts by role (`has_lists`) declares no ids. The host then gets the id in its `myid`,
+        # unless another server has that id.
         is_adopted = cluster.origins.has_lists and not any(int(myid) in ensemble for ensemble in configured)
         if expected == host.zookeeper_id or is_adopted:
             yield Problem(

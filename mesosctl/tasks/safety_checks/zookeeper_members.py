@@ -4,8 +4,15 @@ The main danger is that servers without the latest data form a majority and elec
 on the others.
 
 The checks run before any host is changed, and yield *refusals*, problems that stop the command. `facts` is what each
-reachable host has reported, by host name. Where information is missing, they assume the worst: a server that does not
-answer counts as not serving.
+reachable host has reported, by host name. Where information is missing, the checks assume the worst: a server that does
+not answer counts as not serving.
+
+Words used here:
+
+- A *configured* ensemble is the list of servers in a zoo.cfg.
+- A *previous* ensemble is the one that a server still runs with, because its restart for a new zoo.cfg is `pending`.
+- A server has `commits` if clients have written data to it.
+- `find_minority` returns a result if no server is serving, and those with data need empty servers for a quorum.
 """
 
 from __future__ import annotations
@@ -39,9 +46,9 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse a change of members after which a leader could be elected that lacks the latest commits.
 
-    Each ensemble that the servers run with, or are configured for, is compared with the inventory's. Every majority of
-    the old one must overlap every majority of the new one. Members that have lost their data may rejoin only if they
-    are a minority, and all other reachable members are in the quorum.
+    Each previous or configured ensemble is compared with the inventory's. Every majority of the old ensemble must
+    overlap every majority of the new one. Members that have lost their data may rejoin only if they are a minority, and
+    all other reachable members are in the quorum.
     """
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
     if not any(get_server_data(cluster, host_facts).commits for host_facts in facts.values()):
@@ -81,8 +88,9 @@ def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 
 
 def _make_lost_data_refusal(cluster: Cluster, facts: Mapping[str, Facts], lost: Sequence[str]) -> Problem:
-    """Return the refusal for the servers in `lost`, whose data is gone. They may join only an ensemble with a
-    leader.
+    """Return the refusal for the servers in `lost`, whose data is gone.
+
+    Such servers may join only an ensemble that has a leader.
     """
     if servers := minority.find_minority(cluster, facts):
         return servers.to_problem(cluster)
@@ -101,8 +109,8 @@ def _make_lost_data_refusal(cluster: Cluster, facts: Mapping[str, Facts], lost: 
 def _check_interrupted_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to remove a server while an earlier, interrupted change of members has not reached all servers.
 
-    It is then no longer known which servers left in that change, and they may have the last commits. The removal is
-    safe if one of the staying servers leads, because a leader has all commits, whoever the other members were.
+    It is no longer known which servers left in the interrupted change, and they may have the last commits. The removal
+    is safe if one of the staying servers leads, because a leader has all commits, whoever the other members were.
     """
     staying = cluster.with_role(Role.ZOOKEEPER)
     new = {host.zookeeper_id or 0 for host in staying}

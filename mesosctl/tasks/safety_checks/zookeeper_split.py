@@ -24,9 +24,11 @@ from mesosctl.tasks.zookeeper.members import get_server_data, majorities_meet
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal for each member of the main ensemble whose own zoo.cfg would have let it have another leader.
 
-    The main ensemble is the set of server ids that the most servers with data are configured for. `facts` is what each
-    reachable host has reported, by host name.
+    The main ensemble is the set of server ids that the most servers with data are configured for. A member may have had
+    another leader unless every majority of its own ensemble overlaps every majority of the main one
+    (`majorities_meet`). `facts` is what each reachable host has reported, by host name.
     """
+    # The id and the facts of each server that has a readable zoo.cfg.
     servers = {
         host.name: (host.zookeeper_id or 0, facts[host.name])
         for host in cluster.with_role(Role.ZOOKEEPER)
@@ -36,6 +38,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     with_data = {
         name: host_facts for name, (_, host_facts) in servers.items() if get_server_data(cluster, host_facts).commits
     }
+    # For each set of ids, how many servers have it in their zoo.cfg.
     votes = Counter(frozenset(host_facts.zookeeper.peers) for host_facts in with_data.values())
     main = set(max(votes, key=lambda ensemble: (votes[ensemble], len(ensemble)), default=frozenset()))
 

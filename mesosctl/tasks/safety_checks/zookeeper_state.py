@@ -140,7 +140,7 @@ def _explain_login_fix(cluster: Cluster) -> str:
 def _find_own_peer_addresses(facts: Facts) -> list[str]:
     """Return the address that a host's zoo.cfg gives to the host's own id, as a list that may be empty.
 
-    This recognises a server whose address has changed since.
+    With it, a server is recognized even if its address has changed since zoo.cfg was written.
     """
     server = facts.zookeeper
     own_id = server.get_directory(server.data_dir).myid

@@ -20,7 +20,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def _check_stalling_release(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse a change of members if the running or the declared release can stall on one (ZOOKEEPER-3829).
+    """Refuse a change of members if the running or the declared release can stall on such a change (ZOOKEEPER-3829).
 
     Only a running ensemble is in danger, because servers that are all stopped read the same members when they start.
     """
@@ -29,6 +29,7 @@ def _check_stalling_release(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
         release for host in serving for release in (host.zookeeper.version, versions.predict_version(cluster, host))
     ]
     faulty = next(filter(versions.stalls_with_new_members, releases), "")
+
     if faulty and members.plan_changes(cluster, facts):
         yield Problem(
             "zookeeper-version",
