@@ -98,20 +98,20 @@ def _locate_current_registry(current: Configured) -> str:
     return _locate_registry(current.runtime, current.flags, current.zk_path)
 
 
-def _locate_declared_registry(cluster: Cluster, host: Host, kind: str) -> str:
+def _locate_declared_registry(cluster: Cluster, host: Host, runtime_kind: str) -> str:
     """Return where a master would keep its registry with the inventory's settings."""
     zk_path = cluster.mesos.zk_path if cluster.with_role(Role.ZOOKEEPER) else ""
-    return _locate_registry(kind, master_flags(cluster, host), zk_path)
+    return _locate_registry(runtime_kind, master_flags(cluster, host), zk_path)
 
 
-def _locate_registry(kind: str, flags: Mapping[str, str], zk_path: str) -> str:
+def _locate_registry(runtime_kind: str, flags: Mapping[str, str], zk_path: str) -> str:
     """Return the location of the registry for a runtime and its flags.
 
     The result is a path, `ZooKeeper at PATH`, or "" if the registry is only in memory.
     """
     if flags.get("registry") == "in_memory":
         return ""
-    if kind == tarball.APACHE:
+    if runtime_kind == tarball.APACHE:
         return f"{flags.get('work_dir', '')}/{LOG}"
     return f"ZooKeeper at {zk_path}" if zk_path else f"{flags.get('work_dir', '')}/registry"
 
@@ -155,14 +155,14 @@ def _check_unreached_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> It
 
     are_all_new = all(_get_log_quorum(facts[name]) is None for name in reached)
     # The argument "" says that the host has no master installed so far.
-    kinds = {runtime.predict_runtime(cluster, facts[name], "mesos-master", "") for name in reached}
-    if are_all_new and kinds != {tarball.BUNDLED}:
-        unseen = [name for name in masters if name not in facts]
-        unseen_masters = list_some(unseen, "masters")
+    runtimes = {runtime.predict_runtime(cluster, facts[name], "mesos-master", "") for name in reached}
+    if are_all_new and runtimes != {tarball.BUNDLED}:
+        unreached = [name for name in masters if name not in facts]
+        unreached_list = list_some(unreached, "masters")
         yield Problem(
             "mesos-unseen",
             (),
-            f"{unseen_masters} could not be asked for its replicated log, and the other masters have none: if "
+            f"{unreached_list} could not be asked for its replicated log, and the other masters have none: if "
             "it has one, they would create a second one, which can corrupt the registry",
             "run this again when all masters can be reached; or, if there was no master yet, accept this",
             may_be_accepted=True,
@@ -177,25 +177,25 @@ def _check_quorum_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     """
     masters = {host.name for host in cluster.with_role(Role.MASTER)}
     # The present quorum of each host that has a replicated log, by host name.
-    configured = {
+    quorums = {
         name: quorum for name, host_facts in facts.items() if (quorum := _get_log_quorum(host_facts)) is not None
     }
     new = cluster.mesos.quorum
 
-    for old in sorted({quorum for quorum in configured.values() if quorum != new}):
+    for old in sorted({quorum for quorum in quorums.values() if quorum != new}):
         unreached = {name for name in masters if name not in facts}
-        do_masters_change = masters - unreached != set(configured)
+        do_masters_change = masters - unreached != set(quorums)
         if old == 1:
-            yield _make_quorum_from_one_refusal(cluster, sorted(configured), len(masters))
+            yield _make_quorum_from_one_refusal(cluster, sorted(quorums), len(masters))
         elif new == 1:
-            yield _make_quorum_to_one_refusal(sorted(masters), sorted(set(configured) - masters))
+            yield _make_quorum_to_one_refusal(sorted(masters), sorted(set(quorums) - masters))
         elif do_masters_change:
             yield Problem(
                 "mesos-quorum-step",
                 (),
-                f"the quorum would change from {old} to {new} and the masters from {', '.join(sorted(configured))} to "
+                f"the quorum would change from {old} to {new} and the masters from {', '.join(sorted(quorums))} to "
                 f"{', '.join(sorted(masters))} in one step: that can corrupt the replicated log",
-                _explain_quorum_steps(old, new, sorted(configured), sorted(masters)),
+                _explain_quorum_steps(old, new, sorted(quorums), sorted(masters)),
             )
 
 
@@ -245,15 +245,15 @@ def _explain_quorum_steps(old: int, new: int, before: list[str], after: list[str
     """
     again = ", and so on" if abs(new - old) > 1 else ""
     if new > old:
-        most = 2 * (old + 1) - 1
-        joining = sorted(set(after) - set(before))[: max(1, most - len(before))]
+        max_masters = 2 * (old + 1) - 1  # the most masters of which the next quorum is a majority
+        joining = sorted(set(after) - set(before))[: max(1, max_masters - len(before))]
         return (
             f"first set mesos.quorum: {old + 1} with the masters {', '.join(before)}, bootstrap; then add "
             f"{', '.join(joining) or 'the new masters'}, bootstrap again{again}"
         )
 
-    fewest = 2 * (old - 1) - 1
-    leaving = sorted(set(before) - set(after))[: max(1, len(before) - fewest)]
+    max_masters = 2 * (old - 1) - 1  # the most masters of which the next, lower quorum is a majority
+    leaving = sorted(set(before) - set(after))[: max(1, len(before) - max_masters)]
     return (
         f"first remove {', '.join(leaving) or 'masters'} with mesos.quorum: {old}, bootstrap; then set mesos.quorum: "
         f"{old - 1}, bootstrap again{again}"

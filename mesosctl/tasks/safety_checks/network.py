@@ -40,7 +40,10 @@ def explain_wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
     if is_loopback(host.address) or host.address in own_addresses or named_hosts.works_by_name(cluster, host, facts):
         return ""
 
-    if host.address == host.entry and not (host.ssh.address and is_address(host.entry)):
+    # If no address was found for a host, its `address` is still its entry. But an IP address as the entry is meant for
+    # the other hosts if mesosctl logs in at a separate `ssh.address`.
+    is_entry_for_other_hosts = host.ssh.address and is_address(host.entry)
+    if host.address == host.entry and not is_entry_for_other_hosts:
         return (
             f"it is not clear at which of its addresses the other hosts reach it (it has {outward_addresses or 'none'})"
         )
@@ -52,8 +55,9 @@ def suggest_address_settings(cluster: Cluster, hosts: Sequence[Host], facts: Map
     finder = AddressFinder(cluster, facts)
     lines = []
     for host in hosts:
-        first, *others = (host.name in facts and finder.list_candidates(host)) or ["ADDRESS"]
-        first = f'"{first}"' if ":" in first else first
+        candidates = finder.list_candidates(host) if host.name in facts else []
+        first, *others = candidates or ["ADDRESS"]
+        first = f'"{first}"' if ":" in first else first  # quote an IPv6 address for YAML
         comment = f"  # or {', '.join(others)}" if others else ""
         lines.append(f"      {host.name}: {{address: {first}}}{comment}")
     return "\n".join(("write into the inventory where the other hosts reach it:", "    host_settings:", *lines))

@@ -35,7 +35,7 @@ def find_refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> lis
     refusal cannot be overridden, the matching refusal here is left out, because it would suggest `--accept` in vain.
     """
     # Pairs of (refusal id, host name).
-    unacceptable = {
+    already_refused = {
         (SAME_SUBJECT.get(refusal.id, refusal.id), name)
         for refusal in earlier
         if not refusal.may_be_accepted
@@ -45,7 +45,7 @@ def find_refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> lis
     problems: list[Problem] = []
     for name, host_facts in facts.items():
         for refusal in _find_conflicts_on_host(host_facts.occupants):
-            if (refusal.id, name) not in unacceptable:
+            if (refusal.id, name) not in already_refused:
                 problems.append(replace(refusal, hosts=(name,)))
     return merge_problems(problems)
 

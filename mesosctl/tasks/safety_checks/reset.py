@@ -17,13 +17,15 @@ from mesosctl.support.text import bracket_ipv6, list_some
 def find_refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal if resetting `hosts` would leave some ZooKeeper servers running, but not a majority."""
     others = [host for host in cluster.with_role(Role.ZOOKEEPER) if host not in hosts]
-    staying = {bracket_ipv6(alias): host.name for host in others for alias in (host.entry, host.address)}
+    staying_by_address = {bracket_ipv6(alias): host.name for host in others for alias in (host.entry, host.address)}
 
     for host_facts in facts.values():
+        # `peers` are the servers in zoo.cfg. `ours` means that mesosctl has written that file.
         peers = host_facts.zookeeper.peers if host_facts.zookeeper.ours else {}
-        left = [staying[peer.address] for peer in peers.values() if peer.address in staying]
-        if left and len(left) <= len(peers) // 2:
-            remaining_servers = list_some(left, "servers")
+        remaining = [staying_by_address[peer.address] for peer in peers.values() if peer.address in staying_by_address]
+        is_majority = len(remaining) > len(peers) // 2
+        if remaining and not is_majority:
+            remaining_servers = list_some(remaining, "servers")
             yield Problem(
                 "zookeeper-members",
                 (),

@@ -28,7 +28,8 @@ def predict_runtime(cluster: Cluster, facts: Facts, program: str, present: str) 
     if cluster.distribution == "preinstalled":
         return facts.mesos.present.get(program, "")
     if isinstance(cluster.distribution, MesosTarball):
-        if (CURRENT, cluster.distribution.sha256) in facts.releases:
+        is_installed = (CURRENT, cluster.distribution.sha256) in facts.releases
+        if is_installed:
             return present
         return detect_runtime(cluster, cluster.distribution)
     return APACHE

@@ -73,9 +73,9 @@ def _would_replace_foreign_zookeeper(cluster: Cluster, facts: Facts) -> bool:
     The default release (`PINNED_VERSION`) is used if the host has no ZooKeeper package and the inventory sets no
     tarball. In that case, the operator has not chosen the version.
     """
-    is_pinned = not cluster.zookeeper.tarball and package.choose_tarball(cluster, facts) is not None
+    uses_default_release = not cluster.zookeeper.tarball and package.choose_tarball(cluster, facts) is not None
     is_foreign = facts.zookeeper.config != "absent" and not facts.zookeeper.ours
-    return is_pinned and is_foreign and facts.zookeeper.version != package.PINNED_VERSION
+    return uses_default_release and is_foreign and facts.zookeeper.version != package.PINNED_VERSION
 
 
 def _check_kernel_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:

@@ -63,25 +63,25 @@ def find_clusters_sharing_secrets(cluster: Cluster) -> Iterator[Problem]:
     # servers.
     for path in sorted(state.folder.parent.glob(f"*/{state.record.name}")):
         other_state = ClusterState(path.parent)
-        shared = dict(_find_shared_secrets(state, other_state)) if other_state != state else {}
-        if not shared or not record:
+        fix_by_secret = dict(_find_shared_secrets(state, other_state)) if other_state != state else {}
+        if not fix_by_secret or not record:
             continue
 
         other_record = read_cached(other_state)
         if other_record and other_record.id != record.id:
             servers = list_some(sorted(other_record.routes), "servers")
-            what = f"this cluster and {other_record.name} ({servers}) have {', and '.join(shared)}"
-            fix = f"run {' and '.join(shared.values())} for each of the two clusters"
+            what = f"this cluster and {other_record.name} ({servers}) have {', and '.join(fix_by_secret)}"
+            fix = f"run {' and '.join(fix_by_secret.values())} for each of the two clusters"
             yield Problem(SHARED_SECRETS, (), what, fix, severity=Severity.WARNING, title="shared secrets")
 
 
 def _find_shared_secrets(state: ClusterState, other: ClusterState) -> Iterator[tuple[str, str]]:
     """Yield a description of each kind of secret that both folders have, with the command that replaces it."""
-    if (authorities := read_lines_or_empty(state.authorities)) and authorities == read_lines_or_empty(
-        other.authorities
-    ):
+    authorities = read_lines_or_empty(state.authorities)
+    if authorities and authorities == read_lines_or_empty(other.authorities):
         yield "the same certificate authority and passwords", "`mesosctl secure --rotate`"
-    if {*map(extract_key, read_lines_or_empty(state.node_public))} & {
-        *map(extract_key, read_lines_or_empty(other.node_public))
-    }:
+
+    own_ssh_keys = set(map(extract_key, read_lines_or_empty(state.node_public)))
+    other_ssh_keys = set(map(extract_key, read_lines_or_empty(other.node_public)))
+    if own_ssh_keys & other_ssh_keys:
         yield "the same SSH keys", "`mesosctl keys rotate`"

@@ -126,7 +126,7 @@ def _check_transaction_log(host: Host, server: ZooKeeperFacts) -> Iterator[Probl
     The log may be on a disk that is not mounted, and the server would start without its latest changes.
     """
     data, log = server.get_directory(server.data_dir), server.get_directory(server.log_dir)
-    is_stopped = server.started and server.mode == "silent"
+    is_stopped = server.started and server.mode == "silent"  # mesosctl has started it before, and it does not answer
     has_lost_log = server.log_dir != server.data_dir and data.commits and not log.logs
     if is_stopped and has_lost_log:
         yield Problem(
@@ -158,14 +158,13 @@ def _check_data_move(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Pro
         if old == new or (source.identity and source.identity == target.identity):
             continue
 
-        # Data at the target is this server's own if an interrupted move has put it there, or if it is the other kind of
-        # data in a directory that the server already uses.
+        # The target may hold the other kind of data if the server already uses it. Any further data there is foreign,
+        # unless an interrupted move has put it there. `server.moved` maps (target, kind) of such a move to its source.
         is_from_interrupted_move = (new, kind) in server.moved or server.moved.get((old, kind)) == new
         is_own_directory = new in (server.data_dir, server.log_dir)
-        is_occupied = (target.logs and (kind == "log" or not is_own_directory)) or (
-            target.snapshots and (kind == "rest" or not is_own_directory)
-        )
-        if is_occupied and not is_from_interrupted_move:
+        has_foreign_logs = target.logs and (kind == "log" or not is_own_directory)
+        has_foreign_snapshots = target.snapshots and (kind == "rest" or not is_own_directory)
+        if (has_foreign_logs or has_foreign_snapshots) and not is_from_interrupted_move:
             yield Problem(
                 "zookeeper-directory",
                 (host.name,),
@@ -280,9 +279,10 @@ def _check_peer_ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
     serving = [host_facts.zookeeper for host_facts in facts.values() if host_facts.zookeeper.serves]
 
     for server in serving:
-        old_ports = {peer[1:] for number, peer in server.peers.items() if number in members}
-        if len(server.peers) > 1 and old_ports - {new_ports}:
-            peer_port, election_port = min(old_ports - {new_ports})
+        old_ports = {(peer.peer_port, peer.election_port) for number, peer in server.peers.items() if number in members}
+        changing_ports = old_ports - {new_ports}
+        if len(server.peers) > 1 and changing_ports:
+            peer_port, election_port = min(changing_ports)
             yield Problem(
                 "zookeeper-ports",
                 (),

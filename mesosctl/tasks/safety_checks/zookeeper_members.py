@@ -92,8 +92,8 @@ def _make_lost_data_refusal(cluster: Cluster, facts: Mapping[str, Facts], lost: 
 
     Such servers may join only an ensemble that has a leader.
     """
-    if servers := minority.find_minority(cluster, facts):
-        return servers.to_problem(cluster)
+    if survivors := minority.find_minority(cluster, facts):
+        return survivors.to_problem(cluster)
 
     others = ",".join(host.name for host in cluster.with_role(Role.ZOOKEEPER) if host.name not in lost)
     return Problem(
@@ -118,7 +118,8 @@ def _check_interrupted_change(cluster: Cluster, facts: Mapping[str, Facts]) -> I
         return
 
     for old in find_previous_ensembles(cluster, facts):
-        if old - new:
+        leaving = old - new
+        if leaving:
             old_ids = _format_ids(old)
             yield Problem(
                 "zookeeper-unfinished",
@@ -149,7 +150,8 @@ def _check_empty_ensemble(cluster: Cluster, facts: Mapping[str, Facts]) -> Itera
         )
 
     unreached = [host.name for host in members if host.name not in facts]
-    if unreached and len(members) - len(unreached) > len(members) // 2:
+    reached_are_majority = len(members) - len(unreached) > len(members) // 2
+    if unreached and reached_are_majority:
         yield Problem(
             "zookeeper-unknown",
             (),
@@ -199,8 +201,8 @@ def check_data_before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> lis
 
     if not any(get_server_data(cluster, facts[name]).commits for name in names):
         return list(_check_empty_ensemble(cluster, facts))
-    servers = minority.find_minority(cluster, facts)
-    return [servers.to_problem(cluster)] if servers and len(servers.empty) >= servers.quorum else []
+    survivors = minority.find_minority(cluster, facts)
+    return [survivors.to_problem(cluster)] if survivors and len(survivors.empty) >= survivors.quorum else []
 
 
 def _explain_next_step(old: set[int], new: set[int]) -> str:

@@ -39,18 +39,18 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         name: host_facts for name, (_, host_facts) in servers.items() if get_server_data(cluster, host_facts).commits
     }
     # For each set of ids, how many servers have it in their zoo.cfg.
-    votes = Counter(frozenset(host_facts.zookeeper.peers) for host_facts in with_data.values())
-    main = set(max(votes, key=lambda ensemble: (votes[ensemble], len(ensemble)), default=frozenset()))
+    server_counts = Counter(frozenset(host_facts.zookeeper.peers) for host_facts in with_data.values())
+    main = set(max(server_counts, key=lambda ensemble: (server_counts[ensemble], len(ensemble)), default=frozenset()))
 
-    for name, (number, host_facts) in servers.items():
-        own = set(host_facts.zookeeper.peers) or {number}
-        if number not in main or majorities_meet(own, main):
+    for name, (server_id, host_facts) in servers.items():
+        own = set(host_facts.zookeeper.peers) or {server_id}  # a standalone server is an ensemble of one
+        if server_id not in main or majorities_meet(own, main):
             continue
         # A standalone server without data has nothing that could replace the ensemble's data.
         if not host_facts.zookeeper.peers and name not in with_data:
             continue
 
-        has_majority = votes[frozenset(main)] >= majority(len(main))
+        has_majority = server_counts[frozenset(main)] >= majority(len(main))
         own_ids, main_ids = _format_ids(own), _format_ids(main)
         yield Problem(
             "zookeeper-members",

@@ -69,21 +69,22 @@ def _check_login_changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     A host that was restored from an old snapshot still has the credentials from before a rotation of the secrets. Such
     a host is ignored, unless a majority of the ZooKeeper servers has that old data too.
     """
-    reverted = authority.find_hosts_behind(cluster, facts)
+    restored_hosts = authority.find_hosts_behind(cluster, facts)
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
-    with_old_data = [name for name in servers if name in reverted and _has_data(facts[name])]
-    is_data_reverted = len(with_old_data) >= majority(len(servers))
+    with_old_data = [name for name in servers if name in restored_hosts and _has_data(facts[name])]
+    is_data_outdated = len(with_old_data) >= majority(len(servers))
     relevant_facts = {
-        name: host_facts for name, host_facts in facts.items() if is_data_reverted or name not in reverted
+        name: host_facts for name, host_facts in facts.items() if is_data_outdated or name not in restored_hosts
     }
 
     login_hashes = {hashlib.sha256(login.encode()).hexdigest() for login in zookeeper_logins(cluster)}
+    # `owner.login` is the hash of the login that a program uses now, or "" if it uses none.
     if all(owner.login in ("", *login_hashes) for owner in _list_state_owners(relevant_facts)):
         return
 
     what = f"Mesos and Marathon would log in to ZooKeeper as a different user, and {_LOCKED_OUT}"
     fix = _explain_login_fix(cluster)
-    if is_data_reverted and len(with_old_data) < len(servers):
+    if is_data_outdated and len(with_old_data) < len(servers):
         what = (
             f"most ZooKeeper servers ({list_some(with_old_data, 'servers')}) have data from before a rotation: {what}"
         )
@@ -105,7 +106,7 @@ def _check_kept_data_accessible(cluster: Cluster, facts: Mapping[str, Facts]) ->
             "run `mesosctl state export FILE` on a machine that managed that cluster, and `mesosctl state import FILE` "
             "here; a backup can be imported too"
         )
-        if not has_made_login(cluster):
+        if not has_made_login(cluster):  # the login is not one that mesosctl has generated
             advice = "declare `secure: true` or `zookeeper.credentials` as that cluster did"
 
         yield Problem(

@@ -52,11 +52,14 @@ def _check_missing_snapshot(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
         return
 
     for host in cluster.with_role(Role.ZOOKEEPER):
-        if host.name not in facts or not (server := facts[host.name].zookeeper).lacks_snapshot:
+        if host.name not in facts:
             continue
-        if not any(
-            map(versions.needs_no_snapshot, (server.version, versions.predict_version(cluster, facts[host.name])))
-        ):
+        server = facts[host.name].zookeeper
+        if not server.lacks_snapshot:
+            continue
+
+        releases = (server.version, versions.predict_version(cluster, facts[host.name]))
+        if not any(map(versions.needs_no_snapshot, releases)):
             yield Problem(
                 "zookeeper-snapshot",
                 (host.name,),
