@@ -1,8 +1,10 @@
 """Improves the advice of `mesosctl doctor` for an agent that neither this machine nor the master can reach.
 
 A failed SSH connection alone may be due to the route from this machine. If the master has lost the agent too, the host
-itself is down or cut off. The operator then needs to know how to continue without it, above all if apps have persistent
-volumes there.
+itself is down or cut off. The operator then needs to know how to continue without the host, above all if apps have
+persistent volumes there.
+
+A "cause" is a problem that `doctor` reports. A "resident" is an app instance that has persistent volumes.
 """
 
 from __future__ import annotations
@@ -25,8 +27,9 @@ from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.mesos.master import Masters
 
 _NO_ANSWER = ("unreachable", "timeout")
-"""The SSH failures that a host without power causes. A refused connection or a failed login means that something
-answered.
+"""The SSH failures that a host without power causes.
+
+A refused connection or a failed login is not among them, because it means that something answered.
 """
 
 
@@ -45,6 +48,7 @@ def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) 
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in silent]
     masters = status.healths.get("masters")
     has_leading_master = isinstance(masters, Masters) and bool(masters.leaders)
+    # `disasters` means that ZooKeeper has lost its data or its quorum.
     if not agents or status.disasters or not has_leading_master:
         return list(causes)
 
@@ -69,7 +73,8 @@ def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) 
             evidence = f"{cause.text}\nthe master has lost its agent too, so the host is probably down or cut off"
             explained.append(replace(cause, hosts=(name,), text=evidence, fix=fixes[name]))
 
-        # Hosts behind one bastion can share a cause, although the master has lost only some of them.
+        # Keep the original cause for its remaining hosts, or if it was not split at all. Hosts behind one bastion can
+        # share a cause, although the master has lost only some of them.
         others = tuple(name for name in cause.hosts if name not in lost)
         if others or not lost:
             explained.append(replace(cause, hosts=others))
@@ -97,7 +102,7 @@ def _is_lost(host: Host, hostnames: Collection[str], roster: AgentRoster, *, has
     def select_own(agents: Iterable[Agent]) -> list[Agent]:
         return [agent for agent in agents if is_agent_of_host(agent, host) or agent.hostname in hostnames]
 
-    # A drained agent is reported as inactive even while it is connected.
+    # A drained (deactivated) agent is reported as not connected even while it is, so it does not count as lost.
     if any(agent.connected or agent.deactivated for agent in select_own(roster.registered)):
         return False
     return has_volumes or bool(select_own([*roster.registered, *roster.recovering, *roster.unreachable]))

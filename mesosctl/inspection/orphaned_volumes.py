@@ -1,7 +1,8 @@
 """Finds orphaned persistent volumes for `mesosctl doctor`.
 
 A volume is orphaned if Marathon created it under an earlier framework id. Its data is intact, but no instance will get
-it again. That is a cause of trouble if an instance is still waiting for the volume, and otherwise only a warning.
+it again. If an instance is still waiting for the volume, `doctor` reports a "cause" of trouble, and otherwise only a
+warning.
 """
 
 from __future__ import annotations
@@ -52,10 +53,10 @@ class OrphanedVolumes:
 
 
 def find_orphaned(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> OrphanedVolumes:
-    """Ask the agents that have volumes, and return the orphaned ones.
+    """Ask the agents that have volumes, and return the orphaned volumes.
 
-    Nothing is found while Marathon is unhealthy, because its framework id is then unknown. `doctor` reports that as a
-    separate cause.
+    Nothing is found while Marathon is unhealthy, because its framework id is then unknown. `doctor` reports the
+    unhealthy Marathon as a separate cause.
     """
     marathons = status.healths.get("marathon")
     with_volumes = (name for name, host in facts.items() if host.mesos.volume_paths or host.mesos.reserved_paths)
@@ -65,6 +66,7 @@ def find_orphaned(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterS
         return OrphanedVolumes()
 
     with suppress(MesosctlError), closing(ClusterApis(cluster, via_ssh=True)) as apis:
+        # `holdings` returns the tasks and volumes of each agent.
         volumes = [volume for agent in apis.trash().holdings(holders) for volume in agent.volumes]
         if ids := find_orphaned_volumes(apis, volumes):
             awaited = _find_awaited_ids(apis, volumes, status)
@@ -79,10 +81,11 @@ def find_orphaned(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterS
 def _find_awaited_ids(apis: ClusterApis, volumes: Sequence[Volume], status: ClusterStatus) -> set[str]:
     """Return the ids of the volumes that Marathon's instances expect to use."""
     try:
+        # A "resident" is an instance with persistent volumes. Its `site` lists them, and is None until they exist.
         sites = (resident.site for resident in Residents(apis.marathon).list())
         return {volume.id for site in sites if site for volume in site.volumes}
     except ResidentsUnsupported:
-        # This Marathon cannot list its instances' volumes, so assume that an app in trouble waits for its own.
+        # This Marathon cannot list its instances' volumes, so assume that an app in trouble waits for all its volumes.
         waiting = {app.id for app in status.troubled}
         return {volume.id for volume in volumes if volume.app in waiting}
 

@@ -67,8 +67,8 @@ def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]
         pages.append(ForwardedPage(title=title, via=via.name, port=port, scheme=server.scheme, server=server.netloc))
 
     if marathon and routes.find_way(marathon) is not Way.DIRECT:
-        # If the leading master's host also runs a Marathon, the firewall lets it reach the leading one. One SSH login
-        # then serves both tunnels.
+        # If the leading master's host also runs a Marathon, the firewall lets that host reach the leading Marathon. One
+        # SSH login then serves both tunnels.
         via = master if master and master.has(Role.MARATHON) else marathon
         forward("Marathon", endpoints.build_service_url(cluster, marathon, Role.MARATHON), via)
     if master and routes.find_way(master) is not Way.DIRECT:
@@ -83,8 +83,8 @@ def _get_leader(cluster: Cluster, health: object) -> Host | None:
 def _choose_local_port(remote: int, *, taken: Container[int]) -> int:
     """Return a free local port for a tunnel, as close to the remote port as possible.
 
-    The port must really be free, and not used by `mesosctl dev`, for example. ssh would carry on without the tunnel,
-    and the browser would send the password to the other program.
+    The port must not be in use by another program, such as `mesosctl dev`. Otherwise ssh would carry on without the
+    tunnel, and the browser would send the password to that program.
     """
     usual = remote if remote >= FIRST_UNPRIVILEGED_PORT else remote + PRIVILEGED_PORT_OFFSET
     candidates = range(usual, LAST_PORT + 1)

@@ -1,8 +1,8 @@
 """Probes with which `mesosctl doctor` and `mesosctl verify` use a cluster as its clients do.
 
 The *names* probe resolves a DNS name and connects to a virtual IP (VIP), both as a plain command task would and as a
-container would. The *URL* probe requests each app's URL from an ingress host. Each probe consists of a function that
-builds a shell program for a host, and one that parses the program's output.
+container would. The *URL* probe requests each app's URL from a host of the ingress, the cluster's HTTP load balancer.
+Each probe consists of a function that builds a shell program for a host, and one that parses the program's output.
 """
 
 from __future__ import annotations
@@ -30,8 +30,9 @@ class NameResult(StrEnum):
 
     PASSED = "passed"
     PASSED_WITHOUT_VIP = "passed-without-vip"
-    """The name resolved. No VIP was tried, because there is none or the runtime is older than 0.4."""
+    """The name resolved. No VIP was tried, because there is none or the host has a release of mesosctl before 0.4."""
     NO_CONTAINER = "no-container"
+    """No container with a bridged network is running, so there was none to test from. This is not a failure."""
     NO_ROUTE = "no-route"
     NO_NAME = "no-name"
     NO_VIP = "no-vip"
@@ -99,6 +100,7 @@ def build_names_program(cluster: Cluster) -> str:
         "app_domain": DOMAIN,
         "vip_domain": VIP_DOMAIN,
     }
+    # The script uses the functions that read the agent's proxy settings.
     return agent.read_shell_functions() + without_comments(render_script("inspection/probe_names.sh", variables))
 
 
@@ -110,8 +112,8 @@ def read_names(host: str, printed: str) -> list[NameProbe]:
 def build_urls_program() -> str:
     """Return the shell program of the URL probe, which prints JSON.
 
-    A runtime older than 0.4 has no such probe, and exits with status 2 for the unknown option. The program then prints
-    an empty result.
+    It runs the ingress' own program with `--probe`. Before release 0.4, that program does not know the option, and
+    exits with status 2. An empty result is then printed.
     """
     return f'timeout {_URLS_SECONDS} sh -c {shlex.quote(ingress.PROBE)} 2>/dev/null || [ $? != 2 ] || echo "{{}}"'
 

@@ -1,7 +1,7 @@
 """Makes the network connections that the agent probes (`agent_probes.py`) need, over SSH.
 
-It logs in only to the masters and to Marathon's hosts. Requests to masters and agents are tunnelled through a master,
-and Marathon's hosts test whether they can connect to the probe's tasks.
+A probe launches a test task on an agent. This module logs in only to the masters and to Marathon's hosts. Requests to
+masters and agents are tunnelled through a master, and Marathon's hosts test whether they can connect to the test tasks.
 """
 
 from __future__ import annotations
@@ -51,8 +51,8 @@ class SshRoute:
     def dial(self, host: str, port: int) -> socket.socket:
         """Return a socket to a master or an agent, tunnelled through the master that was dialled last.
 
-        If the tunnel does not even reach that master itself, this and all later connections are made directly, unless
-        the address is reachable only inside the cluster.
+        If the tunnel does not even reach that master itself, this and all later connections are made directly. The
+        exception is a loopback address of the master's host, which only a tunnel can reach.
         """
         if port == self._master_port and host in self._masters:
             self._via = self._masters[host]
@@ -68,11 +68,13 @@ class SshRoute:
 
     def try_connections(self, source: Host, targets: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], str]:
         """Connect from the host `source` to each address and port. Returns the targets that failed, with the reason."""
+        # The attempts run in the background, with a `wait` after every `_AT_ONCE` of them.
         lines = [
             f"knock {sh(address)} {port} &\n" + ("" if number % _AT_ONCE else "wait\n")
             for number, (address, port) in enumerate(targets, 1)
         ]
 
+        # `tell KEY VALUE` prints a line that begins with the nonce, and `answer` collects those lines.
         nonce = secrets.token_hex(8)
         answer = PrintedValues(nonce)
         program = assemble([TELL, _KNOCK, *lines, "wait\n"], nonce=nonce, write=False)

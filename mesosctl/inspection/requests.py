@@ -33,7 +33,8 @@ It is anchored at the start, because other log messages quote text from clients 
 def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
     """Return the last `count` logged requests of each service on each host, the oldest first.
 
-    With `login`, only that user's requests count. A host that cannot be reached is recorded in the run's report.
+    With `login`, only the requests of the user with that name count. A host that cannot be reached is recorded in the
+    run's report.
     """
     login_filter = f" | grep -aF {sh(json.dumps({'login': login})[1:-1])}" if login else ""
     select_lines = f"grep -a {sh(_LINE)}{login_filter} | tail -n {count}"
@@ -44,6 +45,8 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
             if component.role in ROLES and host.has(component.role):
                 file = sh(component.log(run.cluster))
                 oldest_first = " ".join((*(f"{file}.{number}" for number in range(_OLDER_LOGS, 0, -1)), file))
+                # sed replaces the text before the JSON with `NONCE file` or `NONCE journal`. `ask` collects such lines
+                # by that second word.
                 lines += [
                     f'cat {oldest_first} 2>/dev/null | {select_lines} | sed "s/^[^{{]*/$n file /"',
                     f"journalctl --quiet --no-pager --output=cat --unit={component.service}.service 2>/dev/null"
@@ -55,7 +58,7 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
     for name, answer in ask(
         run, "audit", build_program, hosts=[host for host in run.alive if host.roles & ROLES]
     ).items():
-        # A line may be in both the file and the journal, and must be counted only once.
+        # A line may be in both the file and the journal. The union of two counters takes the larger count of each line.
         lines = Counter(answer.all("file")) | Counter(answer.all("journal"))
         requests += _parse_lines(name, lines.elements())
     return sorted(requests, key=lambda request: request["time"])

@@ -42,7 +42,7 @@ def confirm_findings(run: Run) -> None:
 def _read_clocks_again(run: Run) -> None:
     """Read each host's clock again, and keep the new reading if it is more precise.
 
-    All hosts are asked, because a slow answer from any of them makes the median imprecise.
+    All hosts are asked, because clocks are judged against their median, which any slow answer makes imprecise.
     """
 
     def read_clock(host: Host) -> None:
@@ -60,6 +60,7 @@ def _find_doubtful_targets(cluster: Cluster, host: Host, all_facts: Mapping[str,
     for other, port in list_outgoing_connections(cluster, host):
         if other.name not in all_facts:
             continue
+        # `port_probes` has the outcome of the host's first attempt. `silent` means that it timed out.
         match facts.port_probes.get((other.address, port.number)):
             case "refused" if listens_for_others(all_facts[other.name], port.number):
                 yield other, port.number
@@ -74,6 +75,7 @@ def _connect_again(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
     """Let each host retry its `targets`, and store the new outcomes in its facts."""
 
     def connect(host: Host) -> None:
+        # The program tries each connection, and prints the outcome under the key `knock`.
         program = deep_facts.build_knock_program((other.address, port) for other, port in targets[host.name])
         answer = ask_one(run, host, program, PrintedValues, timeout=run.options.host_timeout)
         facts = run.facts[host.name]
@@ -84,9 +86,9 @@ def _connect_again(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
 
 
 def _forget_refusals_of_restarted_servers(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
-    """Remove a refused connection from the facts if the target's server has restarted in the meantime.
+    """Remove a refused connection from the facts if the program on the target port has restarted in the meantime.
 
-    A refusal points to a firewall only if the same process listened on the port before and after it.
+    A refusal points to a firewall only if the same process listened on the port before and after the attempt.
     """
     refusals = [
         (name, other, port)

@@ -1,7 +1,7 @@
-"""Finds out when the cluster's certificates expire, for commands such as `exec` and `logs` that gather no facts.
+"""Finds out when the cluster's certificates expire, for commands such as `exec` and `logs`.
 
-The expiry dates are recorded in `certificate_ends`, so that these commands too can warn about certificates that expire
-soon.
+Most commands learn that while they gather the facts about each host, but these gather none. The expiry dates are
+recorded in `certificate_ends`, so that these commands too can warn about certificates that expire soon.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ SECONDS = 10.0
 
 
 def record_certificate_expiry(run: Run) -> None:
-    """Ask one of the run's hosts when its certificates expire, unless the command already knows of some.
+    """Ask one of the run's hosts when its certificates expire, unless the command already knows some expiry dates.
 
     One host is enough, because `bootstrap` renews all certificates together.
     """

@@ -42,6 +42,7 @@ def check_single_host_apps(apps: Iterable[AppState], agents: Sequence[Agent]) ->
     if not affected:
         return []
 
+    # `app.active` has the instances that run or are starting. They are all on the host of the first one.
     evidence = [
         f"{app.id} has all {len(app.active)} instances on {app.active[0].host}; {host_list(others, 40)} would suit it"
         for app, others in affected[:SHOWN]

@@ -73,13 +73,13 @@ class KeySearch:
 
 @frozen(kw_only=True)
 class ListedKey:
-    """A key, with all the places where the hosts have it."""
+    """A key, with all its occurrences (`places`) on the hosts."""
 
     kind: str
     """`operator` and `nodes` for this machine's keys, and `other` for the rest."""
     public: str
     file: Path | None = None
-    """The private key, if it is this machine's."""
+    """The path of the private key, if it is this machine's."""
     is_revoked: bool = False
     places: Sequence[KeyPlace] = ()
 
@@ -92,7 +92,7 @@ class KeyList:
 
 def list_keys(run: Run) -> KeyList:
     """Return this machine's two keys, followed by all other keys that the search finds on the hosts."""
-    # The facts are needed because other operators' revocations are stored only on the cluster's servers.
+    # Gather the hosts' facts, because other operators' revocations are stored only on the cluster's servers.
     run.gather()
     revoked = list_revoked_keys(resolve_cluster(run.cluster, run.facts, refresh_only=True))
     result = search_accounts(run, revoked)
@@ -103,7 +103,7 @@ def list_keys(run: Run) -> KeyList:
         places.setdefault(place.key, []).append(place)
 
     def make_listed_key(kind: str, public: str, file: Path | None = None) -> ListedKey:
-        """Return a key with its places, and remove those from `places`, so that each key is listed once."""
+        """Return a key with its occurrences, and remove the key from `places`, so that it is listed only once."""
         key = extract_key(public)
         return ListedKey(
             kind=kind, public=public, file=file, is_revoked=key in revoked_keys, places=places.pop(key, ())

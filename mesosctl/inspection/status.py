@@ -1,8 +1,9 @@
 """Gathers the status of a cluster, for `mesosctl status` and for other commands that need to know its health.
 
-Each host runs one shell program that queries systemd and all of the host's services. The *components* (ZooKeeper, the
-masters, the agents, Marathon …) each contribute a part of that program, and parse its answer into a *standing*: the
-state of their service on that host. Each then combines the standings of all hosts into its *health*.
+Each host runs one shell program that queries systemd and all of the host's services. The *components* are ZooKeeper,
+the masters, the agents, Marathon and so on. Each has a *probe*, which contributes a part of that program, and parses
+its answer into a *standing*: the state of the component's service on that host. The probe then combines the standings
+of all hosts into the component's *health*.
 
 The fields of `systemctl show` are described in systemctl(1) and org.freedesktop.systemd1(5).
 """
@@ -52,8 +53,10 @@ class ClusterStatus:
     hosts: tuple[HostStatus, ...]
     """In the inventory's order."""
     healths: Mapping[str, Health | None] = field(default_factory=dict)
-    """The health of each component, by its key in the JSON document. None if the cluster does not have it, or if not
-    all of its hosts were asked."""
+    """The health of each component, by its key in the JSON document.
+
+    A value is None if the cluster does not have that component, or if not all of its hosts were asked.
+    """
     out_of_date: Problem | None = None
     """Set if the inventory or the secrets on this machine are out of date."""
     disasters: tuple[Problem, ...] = ()
@@ -63,9 +66,7 @@ class ClusterStatus:
 
     @property
     def green(self) -> bool:
-        """Whether all is well: the cluster works, no certificate is about to expire, and no restore keeps an app
-        stopped.
-        """
+        """Whether the cluster works, no certificate is about to expire, and no restore keeps an app stopped."""
         return self.is_working and not self.in_last_days and not self.held_apps
 
     @property
@@ -112,7 +113,7 @@ class ClusterStatus:
 
     @property
     def trouble(self) -> bool:
-        """Whether some component still lacks something that usually follows soon after its start."""
+        """Whether any component reports that something is wrong. Right after a start, that often passes by itself."""
         return any(health and health.describe(frozenset()).trouble for health in self.healths.values())
 
     def to_document(self) -> dict[str, Any]:
@@ -141,7 +142,7 @@ def is_host_working(host: HostStatus) -> bool:
 
 
 def _cannot_run_some_apps(host: HostStatus) -> bool:
-    """Whether the host's agent lacks a volume or its Docker engine.
+    """Whether the host's agent cannot provide some volume or resource (`set_aside`), or its Docker engine is stopped.
 
     Such a host still counts as working in `is_host_working`, so that it can be patched.
     """
@@ -177,18 +178,21 @@ def gather_status(run: Run) -> ClusterStatus:
 
     def build_program(host: Host) -> str:
         host_components = components.list_components(host)
+        # `release` and `former_release` are the links to the installed Mesos, and to the one from before an upgrade.
         variables = {
             "services": " ".join(f"{component.service} {component.log(cluster)}" for component in host_components),
             "release": CURRENT,
             "former_release": FORMER_LINK,
             "prefix": cluster.mesos.prefix,
         }
+
         questions = [component.probe.ask(cluster, host) for component in host_components]
         questions += [
             interpreter.build_python_check(),
             certificate_expiry.build_certificate_query(cluster),
             control_machine.build_ca_query(cluster),
         ]
+
         common_script = disks.build_query(cluster, host) + render_script("inspection/status.sh", variables)
         return without_indentation(without_comments("".join((common_script, *questions))))
 
@@ -290,7 +294,7 @@ def _find_host_problems(
 
     if python := answer.first("python_replaced"):
         yield interpreter.describe_replaced_python(python)
-        # That is why the services exit, so the other problems would be symptoms.
+        # The runtime's Python no longer works, which is why the services exit. The other problems would be symptoms.
         return
 
     for component in COMPONENTS:
@@ -322,7 +326,7 @@ def _find_host_problems(
 def _explain_exiting_service(host: str, service: str, log: Sequence[str]) -> Problem:
     """Return the problem of a service that keeps exiting, with a reason from its last `log` lines.
 
-    Apache's programs report their reasons only in their logs.
+    Apache Mesos and ZooKeeper report their reasons only in their logs.
     """
     error = make_crash_loop_error(host, service, log)
     problem = Problem(error.cause, (), error.what, error.fix or "", title="service keeps exiting")
@@ -344,6 +348,7 @@ def _parse_service_state(name: str, text: str, uptime: float) -> ServiceState:
         return ServiceState(name=name, state="missing")
 
     state = fields.get("ActiveState", "inactive")
+    # systemd counts microseconds since the boot.
     entered = int(fields.get("ActiveEnterTimestampMonotonic") or 0) / 1e6
     return ServiceState(
         name=name,

@@ -25,6 +25,8 @@ def find_problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Ite
     listed_names.update(master_flags(cluster, host)["hostname"] for host in cluster.with_role(Role.MASTER))
     listed_names.update(agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT))
 
+    # A master that does not lead reports the leader's address under `follows`. The leader reports its registered agents
+    # under `slaves`.
     leaders = {address for answer in answers.values() for address in parse_server_addresses(answer.first("follows"))}
     for address in sorted(leaders - listed_names):
         yield _make_problem(cluster, [address], "the leading master")
@@ -39,7 +41,8 @@ def find_problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Ite
 def _make_problem(cluster: Cluster, aliases: list[str], what: str) -> Problem:
     """Return the problem for an unlisted host that is known by `aliases`. `what` says which role it plays.
 
-    If the cached record has the host as a member, its name from there is used.
+    The cluster's servers keep a record of its members, of which this machine has a cached copy. If that record has the
+    host, its name from there is used.
     """
     record = read_cached(ClusterState(cluster.state_dir))
     member_names = [

@@ -1,8 +1,11 @@
 """Finds the causes for `mesosctl doctor` that show in the cluster's work, and not in the state of its services.
 
 A *cause* is a problem that makes the cluster count as unhealthy. Most causes here come from Marathon's diagnoses of
-troubled apps, and from the test tasks that are launched on the agents (the *probes*). An app that is in trouble through
-its own fault is not a cause: `doctor` only lists it, and the cluster stays healthy.
+troubled apps, and from the test tasks that are launched on the agents (the *probes*). A diagnosis has a field `cause`
+too, which is only Marathon's short code for the reason. An app that is in trouble through its own fault is not a cause:
+`doctor` only lists it, and the cluster stays healthy.
+
+An app is *held* while a command of mesosctl, such as a restore, keeps it stopped.
 """
 
 from __future__ import annotations
@@ -37,8 +40,9 @@ _OWN_FAULTS = (
     *(UrlReason.BAD_LABEL, UrlReason.TAKEN, UrlReason.PORT_NOT_ALLOWED, UrlReason.OTHER_GROUP),
     *(UrlReason.NO_HTTPS, UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE),
 )
-"""The reasons for an app to wait or be unreachable that lie in its own definition. All others are the cluster's
-fault.
+"""The reasons for an app to wait or be unreachable that lie in its own definition.
+
+All other reasons are the cluster's fault.
 """
 
 
@@ -75,10 +79,10 @@ def find_awaited_agents(cluster: Cluster, status: ClusterStatus) -> Iterator[Pro
 def find_stopped_docker_engines(
     cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus
 ) -> Iterator[Problem]:
-    """Yield a cause for agents that accept Docker tasks while their engine is stopped. The probes do not notice that.
+    """Yield a cause for agents that accept Docker tasks while their engine is stopped.
 
-    An engine that mesosctl does not manage may be stopped on purpose, so it counts only once an app fails or waits
-    because of it.
+    The probes do not notice that, because their tasks use no image. An engine that mesosctl does not manage may be
+    stopped on purpose, so it counts only once an app fails or waits because of it.
     """
     failing = {host for app in status.troubled if app.cause in ("launch", "docker") for host in app.hosts}
     hosts = []
@@ -100,7 +104,7 @@ def find_stopped_docker_engines(
 def find_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iterator[Problem]:
     """Yield a cause for agents that the master cannot reach, but whose tasks Marathon still counts.
 
-    The hosts in `explained` already have another cause, and are left out.
+    The hosts in `explained` already have another cause, and are skipped.
     """
     states = (host.standings.get(Role.MASTER) for host in status.hosts)
     names = (name for state in states if isinstance(state, MasterState) for name in state.cut_off)
@@ -215,9 +219,9 @@ def summarize_failed_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
 
 
 def repeats_probes(cause: Problem, cluster: Cluster, facts: Mapping[str, Facts], probes: Iterable[AgentProbe]) -> bool:
-    """Whether a cause about blocked connections only repeats what the probes found about the tasks' ports.
+    """Whether a cause about blocked connections between hosts only repeats what the probes found about tasks' ports.
 
-    The probes' cause is the better one, because it points to the host whose firewall must be changed.
+    The cause from the probes is the better one, because it points to the host whose firewall must be changed.
     """
     if cause.id != "node-ports":
         return False
@@ -226,8 +230,8 @@ def repeats_probes(cause: Problem, cluster: Cluster, facts: Mapping[str, Facts],
     for name in cause.hosts:
         for other, port in list_outgoing_connections(cluster, cluster.host(name)):
             outcome = facts[name].port_probes.get((other.address, port.number), "open")
-            # `port.last` is set for the range of the tasks' ports. Nothing has to listen on its first port, so a
-            # refused connection is not a fault there.
+            # `port.last` is set only for a range, which here is the tasks' ports. Its first port is the one that was
+            # tried. Nothing has to listen there, so a refused connection is not a fault.
             is_explained = bool(port.last) and (other.name in blocked or outcome == "refused")
             if outcome != "open" and not is_explained:
                 return False
