@@ -62,7 +62,9 @@ def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) 
     fixes = {}
     for host in agents:
         hostnames = {*host.aliases, agent_hostname(cluster, host)}
-        apps = None if residents is None else sorted({item.app for item in select_bound_to(residents, hostnames)})
+        apps = None  # the apps with volumes on the host; None if Marathon could not be asked
+        if residents is not None:
+            apps = sorted({resident.app for resident in select_bound_to(residents, hostnames)})
         if _is_lost(host, hostnames, roster, has_volumes=bool(apps)):
             fixes[host.name] = _format_advice(host.name, apps)
 

@@ -60,17 +60,17 @@ def find_orphaned(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterS
     """
     marathons = status.healths.get("marathon")
     with_volumes = (name for name, host in facts.items() if host.mesos.volume_paths or host.mesos.reserved_paths)
-    holders = [host for host in map(cluster.host, with_volumes) if host.has(Role.AGENT)]
+    agent_hosts = [host for host in map(cluster.host, with_volumes) if host.has(Role.AGENT)]
     is_marathon_unhealthy = marathons is not None and not marathons.healthy
-    if not holders or status.disasters or is_marathon_unhealthy:
+    if not agent_hosts or status.disasters or is_marathon_unhealthy:
         return OrphanedVolumes()
 
     with suppress(MesosctlError), closing(ClusterApis(cluster, via_ssh=True)) as apis:
         # `holdings` returns the tasks and volumes of each agent.
-        volumes = [volume for agent in apis.trash().holdings(holders) for volume in agent.volumes]
-        if ids := find_orphaned_volumes(apis, volumes):
+        volumes = [volume for agent in apis.trash().holdings(agent_hosts) for volume in agent.volumes]
+        if orphan_ids := find_orphaned_volumes(apis, volumes):
             awaited = _find_awaited_ids(apis, volumes, status)
-            orphans = [volume for volume in volumes if volume.id in ids]
+            orphans = [volume for volume in volumes if volume.id in orphan_ids]
             return OrphanedVolumes(
                 awaited=[volume for volume in orphans if volume.id in awaited],
                 left_over=[volume for volume in orphans if volume.id not in awaited],

@@ -86,9 +86,9 @@ def _choose_local_port(remote: int, *, taken: Container[int]) -> int:
     The port must not be in use by another program, such as `mesosctl dev`. Otherwise ssh would carry on without the
     tunnel, and the browser would send the password to that program.
     """
-    usual = remote if remote >= FIRST_UNPRIVILEGED_PORT else remote + PRIVILEGED_PORT_OFFSET
-    candidates = range(usual, LAST_PORT + 1)
-    return next((port for port in candidates if port not in taken and not is_in_use(port)), usual)
+    preferred = remote if remote >= FIRST_UNPRIVILEGED_PORT else remote + PRIVILEGED_PORT_OFFSET
+    candidates = range(preferred, LAST_PORT + 1)
+    return next((port for port in candidates if port not in taken and not is_in_use(port)), preferred)
 
 
 def is_in_use(port: int) -> bool:

@@ -93,9 +93,9 @@ class UrlProbe:
 def build_names_program(cluster: Cluster) -> str:
     """Return the shell program of the names probe. It prints a line `CLIENT RESULT` for each kind of client."""
     variables = {
-        "link": names.SERVICE,
+        "link": names.SERVICE,  # the network device of the DNS service has the service's name
         "resolver": names.split_network(cluster.names).resolver,
-        "files": f"{names.RUN_DIR}/tasks",
+        "files": f"{names.RUN_DIR}/tasks",  # the folder with the resolv.conf of tasks
         "vip_name": PROBE_NAME,
         "app_domain": DOMAIN,
         "vip_domain": VIP_DOMAIN,

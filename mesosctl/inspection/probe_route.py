@@ -61,7 +61,8 @@ class SshRoute:
             try:
                 return self._forwarder.dial_from(self._via, host, port)
             except NoTunnel as error:
-                if error.cause != "unreachable" or host != self._via.address or self._routes.is_remote_loopback(host):
+                cannot_reach_own_host = error.cause == "unreachable" and host == self._via.address
+                if not cannot_reach_own_host or self._routes.is_remote_loopback(host):
                     raise
                 self._direct = True
         return dial_directly(host, port)

@@ -63,13 +63,15 @@ def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: 
     began = time.monotonic()
 
     while pending := [task for task in tasks.values() if task.pending]:
-        unplaced = [task for task in pending if not task.port]
-        seconds_left = began + OFFER_SECONDS + (0 if unplaced else LAUNCH_SECONDS) - time.monotonic()
+        unlaunched = [task for task in pending if not task.port]
+        allowed_seconds = OFFER_SECONDS if unlaunched else OFFER_SECONDS + LAUNCH_SECONDS
+        seconds_left = began + allowed_seconds - time.monotonic()
 
+        # There is no event if the time has run out.
         if event := framework.next_event(seconds_left):
             calls += [pool.submit(framework.call, kind, **fields) for kind, fields in _handle_event(event, tasks)]
-        elif unplaced:
-            for task in unplaced:
+        elif unlaunched:
+            for task in unlaunched:
                 task.skipped = "the master offers none of its unreserved resources"
         else:
             for call in calls:

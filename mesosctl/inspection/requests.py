@@ -36,7 +36,8 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
     With `login`, only the requests of the user with that name count. A host that cannot be reached is recorded in the
     run's report.
     """
-    login_filter = f" | grep -aF {sh(json.dumps({'login': login})[1:-1])}" if login else ""
+    login_field = json.dumps({"login": login})[1:-1]  # without the braces
+    login_filter = f" | grep -aF {sh(login_field)}" if login else ""
     select_lines = f"grep -a {sh(_LINE)}{login_filter} | tail -n {count}"
 
     def build_program(host: Host) -> str:
@@ -54,10 +55,11 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
                 ]
         return "\n".join(lines) + "\n"
 
+    logging_hosts = [host for host in run.alive if host.roles & ROLES]
+    answers = ask(run, "audit", build_program, hosts=logging_hosts)
+
     requests: list[dict[str, Any]] = []
-    for name, answer in ask(
-        run, "audit", build_program, hosts=[host for host in run.alive if host.roles & ROLES]
-    ).items():
+    for name, answer in answers.items():
         # A line may be in both the file and the journal. The union of two counters takes the larger count of each line.
         lines = Counter(answer.all("file")) | Counter(answer.all("journal"))
         requests += _parse_lines(name, lines.elements())

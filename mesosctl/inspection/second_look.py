@@ -108,10 +108,11 @@ def _forget_refusals_of_restarted_servers(run: Run, targets: Mapping[str, Sequen
     for name, other, port in refusals:
         # Without `ss`, the processes are unknown, and the refusal stands.
         pids_before = _find_listening_pids(run.facts[other.name].listeners, port)
-        if pids_before and pids_before.isdisjoint(_find_listening_pids(listeners_now.get(other.name, ()), port)):
-            probes = {
-                key: outcome for key, outcome in run.facts[name].port_probes.items() if key != (other.address, port)
-            }
+        pids_now = _find_listening_pids(listeners_now.get(other.name, ()), port)
+        has_restarted = bool(pids_before) and pids_before.isdisjoint(pids_now)
+        if has_restarted:
+            probes = dict(run.facts[name].port_probes)
+            probes.pop((other.address, port), None)
             run.facts[name] = replace(run.facts[name], port_probes=probes)
 
 

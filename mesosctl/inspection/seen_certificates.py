@@ -23,16 +23,16 @@ def record_certificate_expiry(run: Run) -> None:
 
     One host is enough, because `bootstrap` renews all certificates together.
     """
-    question = certificate_expiry.build_certificate_query(run.cluster)
+    script = certificate_expiry.build_certificate_query(run.cluster)
     hosts = [host for host in run.alive if host.roles]
-    if not question or not hosts:
+    if not script or not hosts:
         return
     if certificate_ends.get_recorded_expiries() or run.report.interrupted:
         return
 
     # The command itself has succeeded, and must not fail because of this extra question.
     with suppress(TransportError):
-        answer = ask_one(run, hosts[0], question, PrintedValues, timeout=SECONDS)
-        certificate_ends.record_expiries(
-            hosts[0].name, certificate_expiry.parse_certificate_answers(answer.all("certificates"))
-        )
+        host = hosts[0]
+        answer = ask_one(run, host, script, PrintedValues, timeout=SECONDS)
+        expiries = certificate_expiry.parse_certificate_answers(answer.all("certificates"))
+        certificate_ends.record_expiries(host.name, expiries)

@@ -83,12 +83,13 @@ def _find_other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[s
             with_room.append(agent)
 
     # Apply the app's constraints as if one instance moved, and all others stayed where they are.
-    allowed, _ = allowed_agents(app, with_room, [current_agent] * (len(app.active) - 1))
+    staying = [current_agent] * (len(app.active) - 1)
+    allowed, _ = allowed_agents(app, with_room, staying)
     return [agent.hostname for agent in allowed]
 
 
 def _suggest_fix(app: AppState) -> str:
-    if app.is_resident:
+    if app.is_resident:  # it has persistent volumes
         return f"instances stay with their volumes: the constraint {_CONSTRAINT} spreads only new ones"
     if any(rule.operator == "GROUP_BY" for rule in requirements.read_constraints(app.spec)):
         return f"mesosctl app restart {app.id}"

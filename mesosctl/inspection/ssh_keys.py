@@ -109,8 +109,9 @@ def list_keys(run: Run) -> KeyList:
             kind=kind, public=public, file=file, is_revoked=key in revoked_keys, places=places.pop(key, ())
         )
 
-    own = [make_listed_key(*key) for key in _list_own_keys(run.cluster)]
-    others = [make_listed_key("other", _strip_options(first.line)) for first, *_ in list(places.values())]
+    own = [make_listed_key(kind, public, file) for kind, public, file in _list_own_keys(run.cluster)]
+    # Iterate over a copy, because `make_listed_key` removes entries.
+    others = [make_listed_key("other", _strip_options(occurrences[0].line)) for occurrences in list(places.values())]
     return KeyList(keys=[*own, *others], search=result)
 
 
@@ -136,6 +137,7 @@ def search_accounts(run: Run, revoked: str) -> KeySearch:
 
 
 def _parse_places(host: str, answer: PrintedValues) -> Iterator[KeyPlace]:
+    """Parse lines of the form `ACCOUNT<tab>FILE<tab>IS_READ<tab>SECTION LINE`, and skip malformed ones."""
     for value in answer.all("key"):
         # Any user can write these lines, and they are printed on the operator's terminal, so remove control characters.
         fields = [_make_printable(text) for text in value.split("\t", 3)]
@@ -161,4 +163,8 @@ def _list_own_keys(cluster: Cluster) -> Iterator[tuple[str, str, Path]]:
 def _strip_options(line: str) -> str:
     """Return a line of authorized_keys without the options before the key. The comment is kept."""
     key = extract_key(line)
-    return key + line.rpartition(key.rpartition(" ")[2])[2] if key else line
+    if not key:
+        return line
+    base64_text = key.rpartition(" ")[2]
+    comment = line.rpartition(base64_text)[2]
+    return key + comment

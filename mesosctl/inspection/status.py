@@ -119,14 +119,16 @@ class ClusterStatus:
     def to_document(self) -> dict[str, Any]:
         """Return the status as a JSON document, with the hosts, the problems and the health of each component."""
         probes = {component.probe.summary_key: component.probe for component in COMPONENTS}
+        out_of_date = None
+        if self.out_of_date:
+            out_of_date = {"id": self.out_of_date.id, "what": self.out_of_date.text, "fix": self.out_of_date.fix}
+
         return {
             "hosts": [_make_host_document(host) for host in self.hosts],
             "disasters": [as_cause(disaster) for disaster in self.disasters],
             "unlisted": [as_cause(problem) for problem in self.unlisted],
             **{key: probes[key].summary_document(health) if health else None for key, health in self.healths.items()},
-            "out_of_date": {"id": self.out_of_date.id, "what": self.out_of_date.text, "fix": self.out_of_date.fix}
-            if self.out_of_date
-            else None,
+            "out_of_date": out_of_date,
         }
 
 
@@ -223,8 +225,11 @@ def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
     framework is disconnected.
     """
     standings = (standing for host in status.hosts for standing in host.standings.values())
-    has_orphans = any(isinstance(standing, MasterState) and standing.disconnected for standing in standings)
-    if not status.healths.get("ensemble") or (status.is_working and not has_orphans):
+    has_disconnected_frameworks = any(
+        isinstance(standing, MasterState) and standing.disconnected for standing in standings
+    )
+    has_zookeeper_health = bool(status.healths.get("ensemble"))
+    if not has_zookeeper_health or (status.is_working and not has_disconnected_frameworks):
         return status
 
     if not run.facts:
@@ -245,7 +250,8 @@ def wait_until_settled(fetch_status: Callable[[], ClusterStatus]) -> ClusterStat
         status = fetch_status()
         saw_election = saw_election or _is_electing(status)
         is_recovering = saw_election and _runs_a_master(status) and not status.is_working
-        return status if status.disasters or not (status.trouble or is_recovering) else None
+        may_improve = not status.disasters and (status.trouble or is_recovering)
+        return None if may_improve else status
 
     return wait_until(get_status_if_settled, timeout=READY_TIMEOUT, interval=1) or fetch_status()
 
@@ -312,14 +318,14 @@ def _find_host_problems(
         yield Problem("stopped", (), message, fix, title="service is suspended")
 
     roles = {component.service: component.role for component in COMPONENTS}
-    complaints = answer.pairs("complaint")
+    error_lines = answer.pairs("complaint")
     for service in answer.all("exits"):
         standing = host_status.standings.get(roles[service])
         if standing and standing.state.works:
             # It exited a moment ago, but has been restarted and works now.
             continue
         yield _explain_exiting_service(
-            host_status.host, service, [mask(line) for name, line in complaints if name == service]
+            host_status.host, service, [mask(line) for name, line in error_lines if name == service]
         )
 
 
@@ -349,12 +355,12 @@ def _parse_service_state(name: str, text: str, uptime: float) -> ServiceState:
 
     state = fields.get("ActiveState", "inactive")
     # systemd counts microseconds since the boot.
-    entered = int(fields.get("ActiveEnterTimestampMonotonic") or 0) / 1e6
+    active_since = int(fields.get("ActiveEnterTimestampMonotonic") or 0) / 1e6
     return ServiceState(
         name=name,
         state=state,
         enabled=fields.get("UnitFileState") == "enabled",
-        seconds=max(0.0, uptime - entered) if state == "active" and entered else None,
+        seconds=max(0.0, uptime - active_since) if state == "active" and active_since else None,
         pid=int(fields.get("MainPID") or 0),
         restarts=int(fields.get("NRestarts") or 0),
     )

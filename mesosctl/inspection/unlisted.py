@@ -45,9 +45,8 @@ def _make_problem(cluster: Cluster, aliases: list[str], what: str) -> Problem:
     host, its name from there is used.
     """
     record = read_cached(ClusterState(cluster.state_dir))
-    member_names = [
-        member.name for member in (record.members if record else ()) if {member.name, member.address} & {*aliases}
-    ]
+    members = record.members if record else ()
+    member_names = [member.name for member in members if member.name in aliases or member.address in aliases]
     name = member_names[0] if member_names else aliases[0]
 
     way_out = (

@@ -91,7 +91,8 @@ def find_stopped_docker_engines(
             continue
         engine = facts[host.name].docker_engine
         is_needed = cluster.docker.source != "none" or agent_hostname(cluster, host) in failing
-        if engine.path and is_needed and not engine.running:
+        is_installed = bool(engine.path)
+        if is_installed and is_needed and not engine.running:
             hosts.append(host.name)
 
     if hosts:
@@ -121,7 +122,7 @@ def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collec
     This is for a cluster in which nothing else seems wrong. `crowded_out` has the ids of the apps that lack resources
     only because other tasks are using them.
     """
-    by_cause: dict[str, list[Diagnosis]] = {}
+    by_reason: dict[str, list[Diagnosis]] = {}
     for app in status.troubled:
         if app.cause == "held" and status.held_apps is not None:
             # `find_held_apps_and_jobs` reports apps that a restore keeps stopped. Any other hold ends by itself.
@@ -129,11 +130,11 @@ def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collec
         lacks_secrets = app.cause == "secret" and not secret_keys.are_used(cluster)
         is_blameless = app.status in (AppStatus.WAITING, AppStatus.UNSERVED) and app.cause not in _OWN_FAULTS
         if lacks_secrets or is_blameless or app.id in crowded_out:
-            by_cause.setdefault(app.cause, []).append(app)
+            by_reason.setdefault(app.cause, []).append(app)
 
-    for cause, apps in by_cause.items():
+    for reason, apps in by_reason.items():
         hosts = tuple(sorted({host for app in apps for host in app.hosts}))
-        match cause:
+        match reason:
             case "volume":
                 giving_up = _explain_giving_up_volume(apps[0])
                 fix = f"`mesosctl volume list` shows whether the agent has it in its trash; {giving_up}"
@@ -199,10 +200,8 @@ def summarize_failed_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
 
     for verdict, failed_probes in failed.items():
         hosts = tuple(probe.host for probe in failed_probes)
-        title, fix = (
-            "tasks' logs cannot be read",
-            f"mesosctl logs mesos-agent --limit {','.join(hosts[:SHOWN])} shows why",
-        )
+        title = "tasks' logs cannot be read"
+        fix = f"mesosctl logs mesos-agent --limit {','.join(hosts[:SHOWN])} shows why"
         if verdict is ProbeVerdict.LAUNCH:
             title = "tasks cannot be launched"
         elif verdict is ProbeVerdict.PORT:
