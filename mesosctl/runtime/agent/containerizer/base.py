@@ -2,7 +2,8 @@
 
 A `Containerizer` starts and destroys the containers of an agent, either as plain processes (`mesos.py`) or in Docker
 (`docker.py`). An `Isolator` adds one kind of restriction to the plain processes, such as a memory limit. Both take
-their limits from a `Holding`, the resources that a container holds.
+their limits from a `Holding`, the resources that a container holds. If a container exceeds a limit, they return an
+`Ending`: the reason and the message for the last status of its tasks.
 """
 
 from __future__ import annotations
@@ -34,10 +35,14 @@ class Holding(msgspec.Struct, frozen=True):
     memory: int
     disk: int
     cpus_limit: float | None = None
-    """The CPU limit. It is infinite if there is no limit, and None if the tasks set none, so that `cpus` applies."""
+    """The CPU limit. Infinity means unlimited. None means that the tasks do not say, so that `cpus` applies."""
     memory_limit: float | None = None
+    """The memory limit, with the same special values as `cpus_limit`."""
     executor_cpus: float = 0.0
-    """The part of `cpus`, and of `cpus_limit`, that the agent adds for a command executor. It was not in any offer."""
+    """The part of `cpus`, and of `cpus_limit`, that the agent adds for its built-in command executor.
+
+    That part was not in any offer.
+    """
 
 
 def compute_holding(executor: ExecutorRecord) -> Holding:
@@ -66,14 +71,15 @@ def compute_nested_holding(resources: Resources, limits: Mapping[str, Value.Scal
 
 
 def make_used_resource(name: str, amount: int) -> tuple[Resource, ...]:
-    """Return the bytes of `mem` or `disk` that a container has used as a Mesos resource in MB, for a task status."""
+    """Convert the bytes of `mem` or `disk` that a container has used to a Mesos resource in MB, for a task status."""
     return (Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(float(amount // MB))),)
 
 
 def _sum_limits(executor: ExecutorRecord, name: str) -> float | None:
     """Return the container's limit for `cpus` or `mem`, or None if none of its tasks sets one.
 
-    It is the sum over the executor and its tasks. Whichever has no limit contributes the amount that it requested.
+    It is the sum over the executor and its tasks. The executor, and each task without a limit, contributes the amount
+    that it requested.
     """
     tasks = list(executor.tasks())
     if not any(name in task.info.limits for task in tasks):
@@ -109,13 +115,13 @@ class Containerizer(Protocol):
         """Kill and remove what is left of a container."""
 
     def find_exceeded_limit(self, container_id: str) -> Ending | None:
-        """Return the resource limit that a container has exceeded, or None."""
+        """Return the reason to end a container if it has exceeded a resource limit, or else None."""
 
     async def read_usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
         """Return the resource usage of the containers by id, as far as it can be read. `timestamp` is left at 0."""
 
     def metrics(self) -> dict[str, float]:
-        """Return its metrics, by the names that Mesos uses."""
+        """Return the containerizer's metrics, by the names that Mesos uses."""
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
         """Take over these executors from the previous agent process, and remove all other containers that it left."""
@@ -131,9 +137,10 @@ class Isolator:
     """
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
-        """Prepare a container before its first process starts. Returns fields for the `Preparation` of that process.
+        """Prepare a container before its first process starts.
 
-        Raises OSError, and ValueError if the executor asks for something impossible.
+        Returns fields for `spawn.Preparation`, which tells that process how to isolate itself, such as the cgroups to
+        join. Raises OSError, and ValueError if the executor asks for something impossible.
         """
         return {}
 
@@ -155,7 +162,7 @@ class Isolator:
         return None
 
     def find_exceeded_limit(self, container_id: str) -> Ending | None:
-        """Return the resource limit that the container has exceeded, or None."""
+        """Return the reason to end the container if it has exceeded a resource limit, or else None."""
         return None
 
     def read_usage(self, container_id: str) -> Json:
@@ -169,8 +176,9 @@ class Isolator:
         """Kill all processes of the container, in whatever session they are. Raises OSError."""
 
     def clean_up(self, container_id: str) -> bool:
-        """Undo `prepare`. Returns False if it must be tried again, because a process is still running. Raises
-        OSError.
+        """Undo `prepare`. Raises OSError.
+
+        Returns False if the call must be repeated later, because a process is still running.
         """
         return True
 

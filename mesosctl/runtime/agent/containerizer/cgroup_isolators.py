@@ -3,6 +3,10 @@
 They apply to tasks that run as plain processes, and support both cgroup v1 and v2 ("version" here). `base.Isolator`
 describes their methods, and `cgroups.py` finds the groups. `ProcessTracker` sets no limits. It gives every container a
 group, whatever `--isolation` says, so that all its processes can be found.
+
+A `Holding` (`held`) is the resources and limits of a container. The `name` of a nested container's group is
+`CONTAINER/nested-ID`. "The slice" is the systemd slice in which, with `--enforce_container_cpus`, these containers
+compete for CPU with Docker's.
 """
 
 from __future__ import annotations
@@ -49,9 +53,13 @@ class CgroupIsolator(Isolator):
             self._held[container_id] = held
 
     def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
-        """Write a container's limits to its cgroup. `first` is true for a new group. Raises OSError."""
+        """Write a container's limits to its cgroup. `first` is true for a new group, which has no limits yet.
+
+        Raises OSError.
+        """
 
     def prepare_nested(self, name: str, held: Holding | None) -> None:
+        # The parent container may have no group for this controller, if an agent with other flags started it.
         if held and self._main.path(name).parent.is_dir() and self._main.governs(name):
             for groups in self._groups:
                 groups.create_limited(name)
@@ -115,7 +123,8 @@ class CpuIsolator(CgroupIsolator):
     def _help_to_reconnect(self, container_id: str) -> None:
         """Raise a container's CPU limits by the executor's own cpus, until the next `update`.
 
-        An executor has only seconds to reconnect to a restarted agent, and its task must not starve it meanwhile.
+        An executor has only seconds to reconnect to a restarted agent, and its task must not starve it meanwhile. In
+        the slice, `set_limits` subtracts `executor_cpus`, so setting them to 0 raises the limits.
         """
         if self._main.is_in_slice(container_id):
             with suppress(OSError):
@@ -164,10 +173,10 @@ class CpuIsolator(CgroupIsolator):
 
 
 def _without_executor_cpus(held: Holding) -> Holding:
-    """Return the holding without the cpus that were added for the command executor, unless it has no others.
+    """Return the resources without the cpus that were added for the command executor, unless no others would be left.
 
-    This makes the task's weight comparable with that of Docker containers. A task with 0.1 cpus would otherwise get
-    twice as much CPU time as the same task in Docker.
+    This makes the task's weight comparable with that of Docker containers. The executor adds 0.1 cpus, so a task with
+    0.1 cpus would otherwise get twice as much CPU time as the same task in Docker.
     """
     cpus = round(held.cpus - held.executor_cpus, 3)
     limit = None if held.cpus_limit is None else round(held.cpus_limit - held.executor_cpus, 3)
@@ -175,7 +184,7 @@ def _without_executor_cpus(held: Holding) -> Holding:
 
 
 class MemoryIsolator(CgroupIsolator):
-    """Limits memory. If a container exceeds its limit, the kernel kills one process, and the agent the others."""
+    """Limits memory. If a container exceeds its limit, the kernel kills one process, and the agent kills the others."""
 
     def __init__(self, groups: ContainerGroups, *, limit_swap: bool = False) -> None:
         super().__init__(groups)
@@ -207,7 +216,7 @@ class MemoryIsolator(CgroupIsolator):
     def _has_swap_limit(self, container_id: str, name: str, *, first: bool) -> bool:
         """Check whether the swap limit in the cgroup file `name` should be set for a container.
 
-        For a new container, the flag decides. A running one has a swap limit only if it was started with one.
+        For a new container, `limit_swap` decides. A running container has a swap limit only if it was started with one.
         """
         if not self._main.path(container_id).joinpath(name).exists():
             return False  # this kernel does not account for swap
@@ -249,9 +258,7 @@ class MemoryIsolator(CgroupIsolator):
         return self._find_oom_kill(container_id)
 
     def _find_oom_kill(self, container_id: str) -> Ending | None:
-        """Return the reason for ending a container if the kernel has killed a process in its cgroup for lack of
-        memory.
-        """
+        """Return the reason to end a container if the kernel has killed one of its processes for lack of memory."""
         events_file = "memory.events" if self._main.version == 2 else "memory.oom_control"
         if not self._main.read_numbers(container_id, events_file).get("oom_kill"):
             return None

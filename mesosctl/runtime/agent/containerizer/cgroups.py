@@ -70,7 +70,8 @@ def find_host_hierarchies(below: str) -> dict[str, Hierarchy]:
 def find_tracking_hierarchy(below: str) -> Hierarchy | None:
     """Return a hierarchy whose groups can hold processes without limiting them, or None. Raises OSError.
 
-    That is the one of the v1 controller `freezer`, or else the v2 hierarchy.
+    That is the hierarchy of the v1 controller `freezer`, or else the v2 hierarchy. Only mounts at or below the path
+    `below` count.
     """
     mountinfo = _MOUNTS.read_text()
     unified = (Path(line.split()[4]) for line in mountinfo.splitlines() if " - cgroup2 " in line)
@@ -79,7 +80,10 @@ def find_tracking_hierarchy(below: str) -> Hierarchy | None:
 
 
 def group_name(ids: Sequence[str]) -> str:
-    """Return the name of a container's group, from its id and those of its parents, the outermost first."""
+    """Return the name of a container's group, from its id and those of its parents, the outermost first.
+
+    The ids `a` and `b` give `a/nested-b`.
+    """
     return f"/{NESTED}".join(ids)
 
 
@@ -95,7 +99,8 @@ def _read_pids(procs: TreeEntry) -> list[int]:
 class ContainerGroups:
     """The cgroups of one agent's containers, for one controller.
 
-    A group's `name` is a container id, or a result of `group_name` for a nested container.
+    A group's `name` is a container id, or a result of `group_name` for a nested container. In `read`, `read_numbers`
+    and `write`, however, `container_id` names the group, and `name` is one of its files, such as `cpu.stat`.
     """
 
     def __init__(
@@ -113,9 +118,9 @@ class ContainerGroups:
         self._slice = hierarchy.path / slice_name(root)
         self._use_slice = use_slice
 
-        # In the slice, the agent's group holds no containers, and only keeps the controller enabled. systemd would take
-        # the controller from the slice when the last Docker container ends, but the kernel forbids that while a child
-        # group has it in its `subtree_control`.
+        # In the slice, the agent's group holds no containers, and only keeps the controller enabled. systemd would
+        # disable the controller in the slice when the last Docker container ends. The kernel forbids that while a child
+        # group has the controller in its `subtree_control`.
         agent_group = self._slice / self._agent if use_slice else self._own_parent
         agent_group.mkdir(parents=True, exist_ok=True)
         if self.version == 2 and controller:
@@ -134,7 +139,10 @@ class ContainerGroups:
         return self._slice.joinpath(f"{self._agent}-{outermost}").is_dir()
 
     def governs(self, name: str) -> bool:
-        """Check whether this controller applies to a container. It may not if an agent with other flags started it."""
+        """Check whether this controller applies to a container.
+
+        It may not apply if the container was started by an agent with other flags.
+        """
         group = self.path(name.partition("/")[0])
         if not group.is_dir():
             return False

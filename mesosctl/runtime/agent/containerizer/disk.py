@@ -18,6 +18,8 @@ log = logging.getLogger(__name__)
 
 @dataclass
 class _Sandbox:
+    """The state of one sandbox. `limit` and `used` are in bytes, and a `limit` of 0 means that there is none."""
+
     directory: str
     limit: int
     used: int = 0

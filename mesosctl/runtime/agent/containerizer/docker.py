@@ -1,11 +1,15 @@
 """The docker containerizer, which runs executors and tasks in the containers of a Docker engine.
 
-The agent pulls the image, and collects the container's settings in a `ContainerPlace`. It passes that to an executor
-process on the host (`mesosctl.runtime.executor.docker`), which creates and watches the container. As in Apache Mesos,
-the container therefore keeps running while the agent is down.
+The agent pulls the image, and collects the container's settings in a `ContainerPlace` (called `place` here). It passes
+these settings to an executor process on the host (`mesosctl.runtime.executor.docker`), which creates and watches the
+container. As in Apache Mesos, the container therefore keeps running while the agent is down.
 
 Containers are named `mesos-<container id>`. They are removed only some time after they have ended, so that they can be
 inspected. `base.Containerizer` describes the public methods.
+
+A "login" is the credentials for a registry. A "never root" container is one that Marathon runs for a user who is not an
+administrator (see `container_rights.py`). A "leftover" is a container that could not be killed because the engine was
+down.
 """
 
 from __future__ import annotations
@@ -162,7 +166,8 @@ class DockerContainerizer:
             if self._flags.enforce_container_cpus:
                 place = msgspec.structs.replace(place, shared_group=await self._find_shared_group())
 
-            # The requests are built only so that an invalid task fails before its image is pulled.
+            # These calls build the engine's request for creating the container. Their results are dropped: the point is
+            # that an invalid task fails before its image is pulled.
             if executor.is_command:
                 build_task_request(place, next(executor.tasks()).info)
             else:
@@ -210,7 +215,10 @@ class DockerContainerizer:
         )
 
     def _shared_variables(self, executor: ExecutorRecord) -> dict[str, str]:
-        """Return the variables that a container gets besides those of its command: the proxy's and the agent's."""
+        """Return the variables that a container gets besides those of its command.
+
+        These are the variables for the HTTP proxy, and those from the flag `executor_environment_variables`.
+        """
         commands = (executor.info.command, *(task.info.command for task in executor.tasks()))
         environments = (command.environment for command in commands if command and command.environment)
         own_names = (variable.name for environment in environments for variable in environment.variables)
@@ -219,7 +227,7 @@ class DockerContainerizer:
     async def _with_mesos_defaults(self, place: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
         """Return the settings for a container of type MESOS that has a Docker image.
 
-        It runs as the task's user, and in the sandbox unless its image sets a working directory.
+        Such a container runs as the task's user. Its working directory is the sandbox, unless the image sets one.
         """
         return msgspec.structs.replace(
             place,
@@ -232,8 +240,8 @@ class DockerContainerizer:
     ) -> ContainerPlace:
         """Work out which user the container runs as, and give that user its sandbox and its persistent volumes.
 
-        For a container that is marked "never root" (see `container_rights.py`), the returned settings name that user.
-        Nothing is done if the agent is not root, or if the container has no volumes and needs no user from its image.
+        For a "never root" container, the returned settings name that user. Nothing is done if the agent is not root, or
+        if the container has no volumes and needs no user from its image.
         """
         docker, command = get_docker_info(container), executor.info.command or CommandInfo(shell=False)
         volumes = volume_paths(self._flags.work_dir, executor.resources())
@@ -273,8 +281,9 @@ class DockerContainerizer:
         return chosen.ids
 
     async def _with_log_limits(self, place: ContainerPlace) -> ContainerPlace:
-        """Return the settings with the agent's limits for logs, which the engine applies to its copy for `docker
-        logs`.
+        """Return the settings with the agent's limits for logs.
+
+        The engine applies them to its own copy of the output, which `docker logs` shows.
         """
         if not self._flags.task_log_size:
             return place
@@ -283,7 +292,7 @@ class DockerContainerizer:
         return msgspec.structs.replace(place, log_driver=driver, log_options=options)
 
     async def _find_shared_group(self) -> SharedGroup | None:
-        """Return the cgroup slice for tasks, spelled for the engine's cgroup driver. None if it uses no cgroups."""
+        """Return the slice for tasks, spelled for the engine's cgroup driver, or None if the engine uses no cgroups."""
         info = await self._engine_info()
         parent = {"systemd": self._slice, "cgroupfs": f"/{self._slice}"}.get(info.cgroup_driver)
         return SharedGroup(parent, version=2 if info.has_cgroup_v2 else 1) if parent else None
@@ -345,7 +354,7 @@ class DockerContainerizer:
     async def _pull_with_retries(self, image: str, login: Mapping[str, str] | None) -> None:
         """Pull an image. If the disk runs full, free some space and try again. Raises EngineError.
 
-        That can happen because an image may be larger than the space that the garbage collector keeps free.
+        The disk can run full because an image may be larger than the space that the garbage collector keeps free.
         """
         for tries_left in reversed(range(_PULL_TRIES)):
             try:
@@ -384,6 +393,8 @@ class DockerContainerizer:
             limits = build_limits(place, held.cpus_limit, None if held.memory_limit is None else held.memory_limit / MB)
             await self.engine.update(name, limits)
 
+            # Container runtimes convert CPU shares to a cgroup v2 weight in different ways. Check the weight that
+            # resulted.
             if place.has_cpu_weight and (details := await self.engine.inspect(name)):
                 with suppress(OSError):  # it is not running
                     await correct_weight(self.engine, details, place.weighed_cpus)
@@ -442,7 +453,8 @@ class DockerContainerizer:
     async def _kill_container(self, name: str) -> None:
         """Kill a container, and wait a few seconds at most until it has stopped.
 
-        One that is only created is removed instead. Its executor may have been killed just before starting it.
+        A container that was created but never started is removed instead. That happens if its executor was killed just
+        before starting it.
         """
         for _ in range(_CLEAN_UP_TRIES):
             inspection = await self.engine.inspect(name)
@@ -469,7 +481,7 @@ class DockerContainerizer:
         return ResourceStatistics(timestamp=0.0)
 
     async def _read_usage(self, name: str) -> ResourceStatistics:
-        """Ask the engine for a container's CPU, memory and process figures. They are left unset if it has none."""
+        """Ask the engine for a container's CPU, memory and process figures. Those that it lacks are left unset."""
         stats = inspection = None
         with suppress(EngineError, TimeoutError):
             async with asyncio.timeout(_USAGE_SECONDS):
@@ -517,12 +529,15 @@ class DockerContainerizer:
                         await self._clear_memory_protection(executor)
 
     async def _clear_memory_protection(self, executor: ExecutorRecord) -> None:
-        """Clear the `memory.low` that an earlier release has set for a container, unless the task asks for it."""
+        """Clear the `memory.low` that an earlier release has set for a container, unless the task asks for that
+        protection.
+        """
         docker = executor.info.container.docker if executor.info.container else None
         if docker and any(parameter.key == "memory-reservation" for parameter in docker.parameters):
             return
 
-        # The engine cannot do this, because in its update call a reservation of 0 means "leave unchanged".
+        # Write to the cgroup directly. The engine cannot clear the value, because in its update call a reservation of 0
+        # means "leave unchanged".
         details = await self.engine.inspect(f"{NAME_PREFIX}{executor.container_id}")
         if details and details["State"]["Pid"] and details["HostConfig"].get("MemoryReservation"):
             await asyncio.to_thread(

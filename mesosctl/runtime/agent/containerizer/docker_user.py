@@ -1,7 +1,8 @@
 """Chooses the user of a Docker container that must never run as root.
 
-Marathon marks such containers when it runs them for a `deploy` login (see `container_rights.py`). The task names a
-harmless account of the host, and the user that it would prefer. The agent grants that preference if it is safe.
+Marathon marks such containers when it runs them for an API user of the kind `deploy` (see `container_rights.py`). The
+task names a harmless account of the host, and the user that it would prefer. The agent grants that preference if it is
+safe.
 """
 
 from __future__ import annotations
@@ -18,15 +19,17 @@ from mesosctl.runtime.process.user import ROOT, Ids
 class ChosenUser(NamedTuple):
     ids: Ids
     remark: str = ""
-    """A note for the task's stderr, if it does not run as the user that its image expects."""
+    """A note for the task's stderr, if the task does not run as the user that its image expects."""
 
 
 def choose_unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *, setuid_works: bool) -> ChosenUser:
     """Return the ids of the user `wanted` or, if that is empty, of the image's default user.
 
     If the image's default is unsafe, return `account`, the task's account on the host, with a remark. If a user that
-    was explicitly wanted is unsafe, raise LaunchError. `setuid_works` means that the app's author could gain rights on
-    the host by running a setuid program there.
+    was explicitly wanted is unsafe, raise LaunchError.
+
+    `setuid_works` means that the app's author can also run tasks on the host, for which setuid programs work. The
+    container could leave such a program behind, so it must not have the ids of another user or group of the host.
     """
     ids = image.resolve(wanted)
     problem = _explain_unsafe_user(ids, account, setuid_works=setuid_works)

@@ -1,11 +1,12 @@
 """Finds the credentials (the "login") with which the agent pulls a Docker image from its registry.
 
-It looks in the same places as Apache Mesos. First come the task's own credentials: those in the image field of a
+The agent looks in the same places as Apache Mesos. First come the task's own credentials: those in the image field of a
 container of type MESOS, and the files `.docker/config.json` and `.dockercfg` that the task has fetched into its
 sandbox. Then comes the agent's `--docker_config`.
 
-Like the docker client, it runs the helper programs `docker-credential-…` that a configuration names in `credHelpers` or
-`credsStore`. It does so only for the agent's configuration, because a task must not choose what runs as root.
+Like the docker client, the agent runs the helper programs `docker-credential-…` that a configuration names in
+`credHelpers` or `credsStore`. It does so only for its own configuration, because a task must not choose what runs as
+root.
 """
 
 from __future__ import annotations
@@ -33,7 +34,8 @@ _TOKEN = "<token>"
 _SETTINGS = {"credHelpers", "credsStore"}
 """Keys that identify a `config.json` even if it has no `auths`.
 
-A file with none of the three is in the older format of `.dockercfg`, which has the logins at its top level.
+A file with neither these keys nor `auths` is in the older format of `.dockercfg`, which has the logins at its top
+level.
 """
 _LARGEST_CONFIG_BYTES = 2**20
 DOCKER_HUB = "https://index.docker.io/v1/"
@@ -44,9 +46,9 @@ def find_login(
 ) -> Mapping[str, str] | None:
     """Return the login for an image's registry, as an AuthConfig of Docker's API, or None if there is none.
 
-    `agent_config` is the content of `--docker_config`, and `own` the image field of a container of type MESOS. This may
-    block, so do not call it in an event loop. Raises ValueError for an invalid configuration, and OSError if a helper
-    fails.
+    `agent_config` is the content of `--docker_config`, and `mesos_image` the image field of a container of type MESOS.
+    This may block, so do not call it in an event loop. Raises ValueError for an invalid configuration, and OSError if a
+    helper fails.
     """
     if login := find_task_login(image, sandbox, own):
         return login
@@ -107,8 +109,8 @@ def _parse_config(config: str) -> Json:
 def _ask_credential_helper(config: Json, registry: str) -> Mapping[str, str] | None:
     """Run the credential helper that a configuration names for a registry, and return its login.
 
-    That is the registry's entry in `credHelpers`, or else `credsStore`. Returns None if there is no helper, or if it
-    has no login for the registry. Raises OSError if the helper fails, and ValueError if its name or its output is
+    The helper is the registry's entry in `credHelpers`, or else `credsStore`. Returns None if there is no helper, or if
+    it has no login for the registry. Raises OSError if the helper fails, and ValueError if its name or its output is
     invalid.
     """
     helpers = config.get("credHelpers") or {}

@@ -25,8 +25,9 @@ _SYSTEMD_SECONDS = 30.0
 def unprotect_own_groups(below: str, root: str, work_dir: str) -> None:
     """Clear the protection of the cgroups of this agent's tasks outside Docker, and of their parents. Raises OSError.
 
-    `below` and `root` are the flags `cgroups_hierarchy` and `cgroups_root`. Groups can be in two places (see
-    `cgroups.py`). Both are searched, because the flags may have changed since the groups were created.
+    `below` and `root` are the flags `cgroups_hierarchy` and `cgroups_root`. Depending on the agent's flags, its groups
+    are in a folder of its own or in the systemd slice for tasks. Both are searched, because the flags may have changed
+    since the groups were created.
     """
     hierarchy = find_host_hierarchies(below).get("memory")
     if hierarchy is None or hierarchy.version != 2:
@@ -49,7 +50,8 @@ def unprotect_group(group: Path) -> None:
         if not setting.exists() or setting.read_text().strip() == "0":
             return
 
-        # systemd remembers the value of its own groups, and would write it back at its next reload.
+        # systemd remembers the value for its own groups, and would write it back at its next reload. The folder `UNITS`
+        # exists if the host runs systemd.
         if group.suffix in (".slice", ".scope") and UNITS.is_dir():
             _tell_systemd(group.name)
         setting.write_text("0")

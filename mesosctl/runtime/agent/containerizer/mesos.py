@@ -1,8 +1,8 @@
 """The mesos containerizer, which runs executors as plain processes of the host.
 
-The fork server starts the processes. Isolators (see `base.py`) restrict them, for example with cgroups, mounts or
-resource limits, and this containerizer calls each isolator at every step in the life of a container.
-`base.Containerizer` describes the public methods.
+The fork server, a helper process of the agent, starts the processes. Isolators (see `base.py`) restrict them, for
+example with cgroups, mounts or resource limits, and this containerizer calls each isolator at every step in the life of
+a container. `base.Containerizer` describes the public methods.
 """
 
 from __future__ import annotations
@@ -33,7 +33,10 @@ log = logging.getLogger(__name__)
 _LIMITS_SECONDS = 1.0
 """How often containers are checked for exceeded limits."""
 _RECONNECT_SECONDS = 15.0
-"""How long adopted containers keep the extra CPU that helps them to reconnect (see `CpuIsolator.adopt`)."""
+"""How long containers that were taken over from the previous agent process keep their extra CPU.
+
+`CpuIsolator.adopt` grants it, to help their executors reconnect.
+"""
 _CLEAN_UP_TRIES = 100
 _CLEAN_UP_SECONDS = 0.05
 
@@ -56,7 +59,7 @@ class MesosContainerizer:
     async def launch(self, executor: ExecutorRecord, environment: Mapping[str, str]) -> None:
         """Let every isolator prepare the container, and then have the fork server start the executor.
 
-        Raises LaunchError if an isolator or the executor's command is invalid.
+        Raises LaunchError if an isolator fails, or if the executor's command is invalid.
         """
         self._start_tracking(executor.container_id)
         preparation: dict[str, Any] = {}
@@ -71,6 +74,8 @@ class MesosContainerizer:
                     # concatenated.
                     preparation[name] = preparation[name] + value if name in preparation else value
 
+            # The new process becomes the command executor, unless it is told to be the default one, or gets the command
+            # of a custom executor.
             if executor.info.type is ExecutorInfo.Type.DEFAULT:
                 variables[KIND] = "default"
             elif not executor.is_command:
@@ -137,7 +142,8 @@ class MesosContainerizer:
     def _collect_usage(self, pids: Mapping[str, int]) -> dict[str, ResourceStatistics]:
         """Return the resource usage of containers, given the pid of each one's first process by container id.
 
-        The sums over their processes are the basis, which the isolators override with what they know.
+        The usage is first summed over each container's processes. The isolators then override the fields that they
+        know.
         """
         usage_by_pid: dict[int, ResourceStatistics] = {}
         with suppress(OSError):
@@ -166,12 +172,13 @@ class MesosContainerizer:
         for isolator in self._isolators:
             with suppress(OSError):
                 orphans |= isolator.find_orphans(container_ids)
+        # A container that was launched since the restart is in `_containers`, and is no orphan.
         for orphan in orphans - self._containers:
             log.warning("Removing container %s, which has no executor", orphan)
             await self.clean_up(orphan)
 
     def _update_running(self, executors: Sequence[ExecutorRecord]) -> None:
-        """Restore the usual limits of those of the adopted executors that are still running."""
+        """Restore the usual limits of those executors that were taken over and are still running."""
         for executor in executors:
             if executor.container_id in self._containers:
                 self.update(executor)
