@@ -48,25 +48,26 @@ class Holding(msgspec.Struct, frozen=True):
 def compute_holding(executor: ExecutorRecord) -> Holding:
     """Return the resources and limits of an executor's container, with its current tasks."""
     held = executor.sum_resources()
+    memory_limit_mb = _sum_limits(executor, "mem")
     return Holding(
         cpus=held.scalar("cpus"),
         memory=int(held.scalar("mem") * MB),
         disk=int(held.scalar("disk") * MB),
         cpus_limit=_sum_limits(executor, "cpus"),
-        memory_limit=None if (limit := _sum_limits(executor, "mem")) is None else limit * MB,
+        memory_limit=None if memory_limit_mb is None else memory_limit_mb * MB,
         executor_cpus=executor.own_resources.scalar("cpus") if executor.is_command else 0.0,
     )
 
 
 def compute_nested_holding(resources: Resources, limits: Mapping[str, Value.Scalar]) -> Holding:
     """Return the resources and limits of a nested container that has cgroups of its own."""
-    memory = limit_of(limits, "mem")
+    memory_limit_mb = limit_of(limits, "mem")
     return Holding(
         cpus=resources.scalar("cpus"),
         memory=int(resources.scalar("mem") * MB),
         disk=int(resources.scalar("disk") * MB),
         cpus_limit=limit_of(limits, "cpus"),
-        memory_limit=None if memory is None else memory * MB,
+        memory_limit=None if memory_limit_mb is None else memory_limit_mb * MB,
     )
 
 

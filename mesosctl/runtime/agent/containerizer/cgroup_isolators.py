@@ -107,8 +107,8 @@ class CpuIsolator(CgroupIsolator):
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
         prepared = super().prepare(executor, held)
-        # A built-in executor gets priority, because it must send updates and run health checks even while its task uses
-        # up the CPU weight or the quota that they share.
+        # A built-in executor gets a higher CPU priority than its task (`runs_first`). It must send updates and run
+        # health checks even while the task uses up the CPU weight or the quota that they share.
         is_built_in = executor.is_command or executor.info.type is ExecutorInfo.Type.DEFAULT
         return prepared | {"runs_first": is_built_in and self._main.is_in_slice(executor.container_id)}
 
@@ -147,7 +147,7 @@ class CpuIsolator(CgroupIsolator):
             return
 
         write(container_id, "cpu.shares", max(int(held.cpus * SHARES_PER_CPU), MIN_SHARES))
-        if quota or not first:
+        if quota or not first:  # an existing group may have a quota that must be lifted
             write(container_id, "cpu.cfs_period_us", PERIOD_MICROSECONDS)
             write(container_id, "cpu.cfs_quota_us", quota or -1)
 
@@ -159,7 +159,8 @@ class CpuIsolator(CgroupIsolator):
             throttled = throttling.get("throttled_usec", 0) / 1e6
         else:
             ticks = os.sysconf("SC_CLK_TCK")
-            times = self._groups[-1].read_numbers(container_id, "cpuacct.stat")
+            cpuacct_groups = self._groups[-1]
+            times = cpuacct_groups.read_numbers(container_id, "cpuacct.stat")
             user, system = times["user"] / ticks, times["system"] / ticks
             throttled = throttling["throttled_time"] / 1e9
 
@@ -194,8 +195,8 @@ class MemoryIsolator(CgroupIsolator):
 
     def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
         """Set or raise a container's memory limit, and its swap limit if it has one. A limit is never lowered."""
-        hard = held.memory_limit if held.memory_limit is not None else held.memory
-        amount = None if hard == math.inf else max(int(hard), MIN_MEMORY)
+        hard_limit = held.memory_limit if held.memory_limit is not None else held.memory
+        amount = None if hard_limit == math.inf else max(int(hard_limit), MIN_MEMORY)
         if self._main.version == 2:
             if first or self._would_raise_limit(container_id, amount, "memory.max"):
                 self._main.write(container_id, "memory.max", "max" if amount is None else amount)
@@ -207,10 +208,12 @@ class MemoryIsolator(CgroupIsolator):
         if first or self._would_raise_limit(container_id, amount, "memory.limit_in_bytes"):
             limits = [("memory.limit_in_bytes", -1 if amount is None else amount)]
             if self._has_swap_limit(container_id, "memory.memsw.limit_in_bytes", first=first):
+                # The memsw limit is for memory and swap together. Allow as much swap as memory.
                 limits.append(("memory.memsw.limit_in_bytes", -1 if amount is None else 2 * amount))
-            # The memsw limit is for memory and swap together, and must never be below the memory limit. So when both
-            # are raised, it is written first.
-            for name, value in limits if first else reversed(limits):
+            # The memsw limit must never be below the memory limit. So when both are raised, it is written first.
+            if not first:
+                limits.reverse()
+            for name, value in limits:
                 self._main.write(container_id, name, value)
 
     def _has_swap_limit(self, container_id: str, name: str, *, first: bool) -> bool:
@@ -238,7 +241,8 @@ class MemoryIsolator(CgroupIsolator):
     def prepare_nested(self, name: str, held: Holding | None) -> None:
         super().prepare_nested(name, held)
         if held:
-            self._nested.setdefault(name.partition("/")[0], []).append(name)
+            top_level_id = name.partition("/")[0]
+            self._nested.setdefault(top_level_id, []).append(name)
 
     def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
         super().adopt(executor, held)

@@ -46,16 +46,16 @@ def parse_hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
     by_controller: dict[str, Hierarchy] = {}
     for line in mountinfo.splitlines():
         fields, _, rest = line.partition(" - ")
-        path = Path(fields.split()[4])
-        kind, _, options = rest.split(maxsplit=2)
+        path = Path(fields.split()[4])  # the mount point
+        file_system_type, _, options = rest.split(maxsplit=2)
         if not path.is_relative_to(below):
             continue
 
         # In v1, the mount options name the controllers. In v2, a file lists them.
-        if kind == "cgroup":
+        if file_system_type == "cgroup":
             for controller in options.split(","):
                 by_controller.setdefault(controller, Hierarchy(path, 1))
-        elif kind == "cgroup2":
+        elif file_system_type == "cgroup2":
             with suppress(OSError):
                 for controller in path.joinpath("cgroup.controllers").read_text().split():
                     by_controller.setdefault(controller, Hierarchy(path, 2))
@@ -74,8 +74,8 @@ def find_tracking_hierarchy(below: str) -> Hierarchy | None:
     `below` count.
     """
     mountinfo = _MOUNTS.read_text()
-    unified = (Path(line.split()[4]) for line in mountinfo.splitlines() if " - cgroup2 " in line)
-    fallback = next((Hierarchy(path, 2) for path in unified if path.is_relative_to(below)), None)
+    v2_mount_points = (Path(line.split()[4]) for line in mountinfo.splitlines() if " - cgroup2 " in line)
+    fallback = next((Hierarchy(path, 2) for path in v2_mount_points if path.is_relative_to(below)), None)
     return parse_hierarchies(mountinfo, below).get("freezer", fallback)
 
 
@@ -115,6 +115,7 @@ class ContainerGroups:
         self.version = hierarchy.version
         self._agent = agent_key(work_dir)
         self._own_parent = hierarchy.path / root / self._agent
+        """The parent of the groups that are not in the slice."""
         self._slice = hierarchy.path / slice_name(root)
         self._use_slice = use_slice
 

@@ -54,8 +54,11 @@ class DiskIsolator(Isolator):
 
     def find_exceeded_limit(self, container_id: str) -> Ending | None:
         sandbox = self._sandboxes.get(container_id)
-        if sandbox is None or not self._enforce or not sandbox.limit or sandbox.used <= sandbox.limit:
+        if sandbox is None or not self._enforce:
             return None
+        if not sandbox.limit or sandbox.used <= sandbox.limit:
+            return None
+
         text = f"Disk usage ({sandbox.used // MB}MB) exceeds quota ({sandbox.limit // MB}MB)"
         return Ending(
             TaskStatus.Reason.REASON_CONTAINER_LIMITATION_DISK, text, make_used_resource("disk", sandbox.used)

@@ -116,6 +116,7 @@ class DockerContainerizer:
         self._info_until = -math.inf
 
         self._slice = slice_name(flags.cgroups_root)
+        """The systemd slice in which Docker containers and plain processes compete for CPU."""
         if flags.enforce_container_cpus:
             declare_slice(self._slice)
 
@@ -209,7 +210,9 @@ class DockerContainerizer:
             enable_cfs=self._flags.cgroups_enable_cfs,
             binds=tuple(make_volume_binds(self._flags.work_dir, self._flags.sandbox_directory, executor.resources())),
             variables=self._shared_variables(executor),
-            secret_files=self._secrets.write(executor.container_id, executor.info.container, None, for_docker=True),
+            secret_files=self._secrets.write(
+                executor.container_id, executor.info.container, user=None, for_docker=True
+            ),
             resolver=read_container_resolver(),
             process_limit=self._flags.task_process_limit,
         )
@@ -245,12 +248,15 @@ class DockerContainerizer:
         """
         docker, command = get_docker_info(container), executor.info.command or CommandInfo(shell=False)
         volumes = volume_paths(self._flags.work_dir, executor.resources())
+        # This is None unless the container is "never root". An empty text asks for the image's default user.
         preferred_user = find_preferred_user((parameter.key, parameter.value) for parameter in docker.parameters)
         if docker.network is ContainerInfo.DockerInfo.Network.HOST or executor.user is None:
             # On the host's network, a uid identifies a process to the host's services, so the task may not choose one.
             preferred_user = None
+
         is_user_of_image = command.user is not None and not has_account(command.user)
-        if os.geteuid() != ROOT.uid or not (volumes or is_user_of_image or preferred_user is not None):
+        needs_image_accounts = bool(volumes) or is_user_of_image or preferred_user is not None
+        if os.geteuid() != ROOT.uid or not needs_image_accounts:
             return place
 
         accounts = await read_accounts(self.engine, docker.image, place)
@@ -258,7 +264,8 @@ class DockerContainerizer:
             place = msgspec.structs.replace(
                 place, user=str(self._choose_unprivileged_user(preferred_user, accounts, executor))
             )
-        ids = accounts.resolve(create_request(place, container, command, executor.resources()).get("User"))
+        request = create_request(place, container, command, executor.resources())
+        ids = accounts.resolve(request.get("User"))
         if ids is None:
             # The user cannot be resolved here. The engine either knows it, or reports the error.
             return place
@@ -305,7 +312,7 @@ class DockerContainerizer:
 
     async def _ensure_image(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
         """Pull the image, unless it is cached and this task may use the cached one. `force_pull_image` always pulls."""
-        owner = owner_of(executor)
+        owner = owner_of(executor)  # its Marathon app, or else its framework
         if not docker.force_pull_image and await self._is_cached_for(docker.image, owner):
             return
         async with self._pull_shares.take_slot(owner):
@@ -333,9 +340,9 @@ class DockerContainerizer:
 
         with open_output(executor.directory, "stderr", executor.user) as stderr:
             stderr.write(f"Pulling image '{docker.image}'\n".encode())
-        cached_ids = (
-            {image.id for image in await self.engine.list_images()} if self._private and has_own_login else set()
-        )
+        cached_ids: set[str] = set()
+        if self._private and has_own_login:
+            cached_ids = {image.id for image in await self.engine.list_images()}
 
         began = self._clock.monotonic()
         try:
@@ -361,11 +368,12 @@ class DockerContainerizer:
                 await self.engine.pull(image, login)
                 return
             except EngineError as error:
-                if not (error.is_lack_of_space and tries_left and await self._make_room(self.garbage.image_store)):
+                may_retry = error.is_lack_of_space and tries_left > 0
+                if not may_retry or not await self._make_room(self.garbage.image_store):
                     raise
 
     def update(self, executor: ExecutorRecord) -> None:
-        if not executor.is_command:  # the container of a task never changes
+        if not executor.is_command:  # a command executor has only one task, so its resources never change
             self._run_in_background(self._update(f"{NAME_PREFIX}{executor.container_id}", compute_holding(executor)))
 
     async def _update(self, name: str, held: Holding) -> None:
@@ -411,13 +419,13 @@ class DockerContainerizer:
         If the engine is down, the container becomes a "leftover", which is killed as soon as the engine is back.
         """
         try:
-            # Do not even ask. An engine that hangs would delay the task's last status.
+            # Do not even ask an engine that is down. If it hangs, it would delay the task's last status.
             if self.watch.is_down:
                 raise EngineAway("Docker is down")
             await self._kill_container(name)
         except EngineAway as error:
             log.warning("The container %s will be stopped when the engine responds: %s", name, error)
-            if not self._leftovers:
+            if not self._leftovers:  # otherwise a retry is already waiting
                 self._when_engine_is_back(self._kill_leftovers)
             self._leftovers.add(name)
         except EngineError as error:

@@ -73,7 +73,7 @@ def make_isolators(flags: AgentFlags) -> list[Isolator]:
     return [
         RlimitsIsolator(),
         PrivilegesIsolator(flags.confines),
-        NamesIsolator(),  # before the volumes, one of which may be /etc/resolv.conf
+        NamesIsolator(),  # mounts /etc/resolv.conf; it comes first so that a volume can replace that file
         VolumesIsolator(SecretFiles(flags.work_dir, flags.runtime_dir)),
         *_make_process_tracker(flags),
         *_make_listed_isolators(names, flags),
@@ -85,7 +85,9 @@ def _parse_isolator_names(flag: str) -> list[str]:
     """Return the names in `--isolation`, with aliases expanded and without duplicates."""
     names: list[str] = []
     for written in (part.strip() for part in flag.split(",")):
-        names += [name for name in _ALIASES.get(written, (written,)) if name and name not in names]
+        for name in _ALIASES.get(written, (written,)):
+            if name and name not in names:
+                names.append(name)
     return names
 
 
@@ -110,7 +112,7 @@ def _make_implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Iso
 
     If one of these cannot work on this host, the agent logs a warning and starts without it.
     """
-    for name, is_wanted, limited in (
+    for name, is_wanted, limited_resource in (
         ("cgroups/cpu", flags.enforce_container_cpus, "CPU time"),
         ("cgroups/mem", flags.enforce_container_mem, "memory"),
         ("cgroups/pids", flags.task_process_limit, "number of processes"),
@@ -119,14 +121,14 @@ def _make_implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Iso
             try:
                 yield _make_cgroup_isolator(name, flags)
             except ValueError as error:
-                log.warning("The %s of tasks outside Docker is not limited: %s", limited, error)
+                log.warning("The %s of tasks outside Docker is not limited: %s", limited_resource, error)
 
 
 def _make_process_tracker(flags: AgentFlags) -> list[Isolator]:
     """Return a list with the `ProcessTracker`, or an empty one if this agent cannot put processes into cgroups."""
     with suppress(OSError):
         if os.geteuid() == 0 and (hierarchy := find_tracking_hierarchy(flags.cgroups_hierarchy)):
-            groups = _make_groups(hierarchy, None, flags)
+            groups = _make_groups(hierarchy, controller=None, flags=flags)
             groups.create(_TRIAL)
             works = may_join(str(groups.path(_TRIAL)))
             groups.remove(_TRIAL)

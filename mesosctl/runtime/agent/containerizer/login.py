@@ -42,7 +42,7 @@ DOCKER_HUB = "https://index.docker.io/v1/"
 
 
 def find_login(
-    image: str, sandbox: str, agent_config: str | None, own: Image.Docker | None = None
+    image: str, sandbox: str, agent_config: str | None, mesos_image: Image.Docker | None = None
 ) -> Mapping[str, str] | None:
     """Return the login for an image's registry, as an AuthConfig of Docker's API, or None if there is none.
 
@@ -50,7 +50,7 @@ def find_login(
     This may block, so do not call it in an event loop. Raises ValueError for an invalid configuration, and OSError if a
     helper fails.
     """
-    if login := find_task_login(image, sandbox, own):
+    if login := find_task_login(image, sandbox, mesos_image):
         return login
     if not agent_config:
         return None
@@ -58,18 +58,20 @@ def find_login(
     return _ask_credential_helper(parsed, registry) or _find_stored_login(parsed, registry)
 
 
-def find_task_login(image: str, sandbox: str, own: Image.Docker | None) -> Mapping[str, str] | None:
+def find_task_login(image: str, sandbox: str, mesos_image: Image.Docker | None) -> Mapping[str, str] | None:
     """Return the login that the task itself provides for an image's registry, or None. Raises ValueError."""
     registry = registry_of(image)
-    if own and own.credential:
+    if mesos_image and mesos_image.credential:
         return {
-            "username": own.credential.principal,
-            "password": own.credential.secret or "",
+            "username": mesos_image.credential.principal,
+            "password": mesos_image.credential.secret or "",
             "serveraddress": registry,
         }
 
     inline_config = (
-        secret_data(own.config, f"The image '{image}'").decode(errors="replace") if own and own.config else None
+        secret_data(mesos_image.config, f"The image '{image}'").decode(errors="replace")
+        if mesos_image and mesos_image.config
+        else None
     )
     for config in (
         inline_config,
@@ -84,7 +86,8 @@ def find_task_login(image: str, sandbox: str, own: Image.Docker | None) -> Mappi
 def registry_of(image: str) -> str:
     """Return the host and port of an image's registry, or `DOCKER_HUB` if its name has none."""
     first, slash, _ = image.partition("/")
-    return first if slash and ("." in first or ":" in first or first == "localhost") else DOCKER_HUB
+    is_host_name = "." in first or ":" in first or first == "localhost"  # otherwise it is a user of Docker Hub
+    return first if slash and is_host_name else DOCKER_HUB
 
 
 def _read_sandbox_file(sandbox: str, path: str) -> str | None:
@@ -148,7 +151,14 @@ def _ask_credential_helper(config: Json, registry: str) -> Mapping[str, str] | N
 
 def _find_stored_login(config: Json, registry: str) -> Mapping[str, str] | None:
     """Return the login for a registry that is written in the configuration itself, or None."""
-    for name, entry in config.get("auths", {} if config.keys() & _SETTINGS else config).items():
+    if "auths" in config:
+        logins = config["auths"]
+    elif config.keys() & _SETTINGS:  # a `config.json` that only names helpers
+        return None
+    else:  # the format of `.dockercfg`
+        logins = config
+
+    for name, entry in logins.items():
         if _refers_to_registry(name, registry) and entry:
             return _make_auth_config(entry, name)
     return None

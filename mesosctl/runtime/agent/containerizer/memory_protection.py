@@ -39,8 +39,9 @@ def unprotect_own_groups(below: str, root: str, work_dir: str) -> None:
     for parent in (own_parent.parent, own_parent, task_slice):
         unprotect_group(parent)
     while groups:
-        unprotect_group(group := groups.pop())
-        groups += group.glob(f"{NESTED}*/")
+        group = groups.pop()
+        unprotect_group(group)
+        groups += group.glob(f"{NESTED}*/")  # those of its nested containers
 
 
 def unprotect_group(group: Path) -> None:
