@@ -1,8 +1,8 @@
 """Chooses which hosts `patch` and `reboot` handle at the same time.
 
 A host's "turn" consists of its updates and its reboot, and a "batch" is a group of hosts that take their turns
-together. Only hosts that are nothing but agents share a batch. It has as many of them as the other agents have room for
-and the apps can spare.
+together. Only hosts that run nothing but an agent share a batch. A batch is limited by how much room the other agents
+have for its tasks, and by how many instances the apps can spare.
 """
 
 from __future__ import annotations
@@ -63,9 +63,7 @@ def compute_batch_size(hosts: Sequence[Host], parallel: int) -> int:
 
 
 def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) -> list[Turn]:
-    """Return the first pending turn and those that can join it, at most `size`, each with a fresh plan for its
-    drain.
-    """
+    """Return the first pending turn and the turns that can join it, at most `size`. Each gets a fresh drain plan."""
     batch: list[Turn] = []
     for planned in pending:
         turn = replace(planned, moves=occupancy.plan_drain(planned.host))
@@ -83,14 +81,18 @@ def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) 
 def _goes_alone(turn: Turn) -> bool:
     """Whether the host must have a batch to itself.
 
-    That is so for a host with any role besides the agent, such as the ingress, because few hosts have those roles. It
-    is also so if its drain has to wait, since a deployment may still need the agent.
+    That applies to a host with any role besides the agent, such as the load balancer, because few hosts have those
+    roles. It also applies if the host's drain has to wait, since a deployment may still need the agent.
     """
     return is_server(turn.host) or bool(turn.moves and any(move.waits for move in turn.moves.moves))
 
 
 def _may_join(turn: Turn, batch: Sequence[Turn]) -> bool:
-    """Whether the turn may join the batch. Its first turn sets whether Docker restarts and whether it is resumed."""
+    """Whether the turn may join the batch.
+
+    All turns of a batch must agree in whether their updates restart Docker, and in whether an interrupted run has
+    already drained them.
+    """
     first = batch[0].needs
     return (
         not _goes_alone(turn)
@@ -101,8 +103,9 @@ def _may_join(turn: Turn, batch: Sequence[Turn]) -> bool:
 
 
 def _may_hold_data(turn: Turn) -> bool:
-    """Whether the host may store an app's data: it has a pinned instance or other frameworks, or that is unknown.
+    """Whether the host may store an app's data.
 
+    It may if it has an instance that can run nowhere else, or tasks of other frameworks, or if its tasks are unknown.
     Two such hosts never share a batch, because they may have replicas of one database, even in different apps.
     """
     return turn.moves is None or bool(turn.down or turn.moves.others)

@@ -26,7 +26,7 @@ from mesosctl.templates.filters import sh
 REQUESTED = "/run/mesosctl-reboot-requested"
 """A file that exists from the start of `mesosctl reboot` until the host has rebooted, which empties /run."""
 DRAINED = f"{STATE_DIR}/drained-for-patching"
-"""A file that holds `patch` or `reboot` while that operation keeps the agent drained.
+"""A file that exists while `patch` or `reboot` keeps the agent drained. It contains the name of that command.
 
 An agent that its operator has drained has no such file, and so stays drained afterwards.
 """
@@ -58,13 +58,14 @@ class Needs:
 
     @property
     def any(self) -> bool:
+        """Whether there is anything to do on the host."""
         return bool(self.updates or self.reboot or self.drained_by)
 
 
 def make_updates_resource(cluster: Cluster, host: Host, facts: Facts) -> Updates:
-    """Return the resource that installs all OS updates except those of Mesos and ZooKeeper.
+    """Return the resource (a desired state) that installs all OS updates except those of Mesos and ZooKeeper.
 
-    Those are left to `mesosctl upgrade`, which can roll them back.
+    Those two are left to `mesosctl upgrade`, which can roll them back.
     """
     services = package_versions.map_packages_to_services(
         cluster, host, facts, software=package_versions.CLUSTER_SOFTWARE

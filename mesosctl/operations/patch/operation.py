@@ -1,8 +1,8 @@
 """The operation behind `mesosctl patch` and `mesosctl reboot`.
 
 Each host takes a "turn": it gets its OS updates and, where needed, is drained and rebooted. The first host goes alone,
-as a canary. After it, servers go one at a time, and agents in batches. All servers must work before each batch begins,
-and the first failure stops the operation.
+as a canary. After it, "servers" (hosts with any role besides the agent) go one at a time, and agents in batches. All
+servers must work before each batch begins, and the first failure stops the operation.
 """
 
 from __future__ import annotations
@@ -77,9 +77,10 @@ class Patch(Operation[PatchPlan, Patched]):
         return PatchPlan(pending=bool(turns), question=question, turns=turns, is_resumed=is_resumed, batch_size=size)
 
     def impact(self, plan: PatchPlan, context: ClusterReader) -> Impact:
-        """List only the apps that lose tasks on an agent that was drained before, and so stays drained.
+        """Declare which apps may be broken afterwards.
 
-        All other apps must work again when their host returns.
+        These are only the apps that lose tasks on an agent that was drained before, and so stays drained. All other
+        apps must work again when their host returns.
         """
         planned = (turn.moves for turn in plan.turns if turn.moves and turn.moves.agent.deactivated)
         return Impact(interrupted={app for moves in planned for app in moves.killed})
@@ -106,6 +107,7 @@ class Patch(Operation[PatchPlan, Patched]):
         return by_host
 
     def _refuse_unsafe(self, turns: Sequence[Turn], context: ClusterReader) -> None:
+        """Raise RefusedError if a turn has a problem that the operator has not overridden with `--accept`."""
         refuse(
             (refusal for planned in turns for refusal in planned.find_refusals()), context.accepted, command=self.action
         )
@@ -123,7 +125,7 @@ class Patch(Operation[PatchPlan, Patched]):
             if done:
                 pending = planning.order_remaining_turns(pending, {host.host: host for host in current.hosts})
 
-            # Earlier turns have moved tasks.
+            # Earlier turns have moved tasks, so ask again what runs where.
             occupancy = _read_occupancy(context, [waiting.host for waiting in pending])
             size = plan.batch_size if done else 1  # the first host is the canary
             batch = turn.Batch(context, batches.choose_next_batch(pending, size, occupancy), self.timeout)
@@ -134,7 +136,7 @@ class Patch(Operation[PatchPlan, Patched]):
     def _run_batch(self, batch: turn.Batch, context: ClusterWriter) -> list[str]:
         """Lock and check the batch's hosts, take them through their turns, and return the names of those rebooted."""
         servers = _list_servers(context)
-        # Other runs must find the servers locked, however long this one takes.
+        # Lock the selected servers again with each batch, so that their locks do not expire during a long operation.
         context.lock_hosts([*batch.hosts, *(host for host in servers if host in context.limit.hosts)])
         self._refuse_unsafe(batch.turns, context)
         return batch.take_turns(servers)

@@ -27,7 +27,9 @@ class Turn:
 
     @property
     def down(self) -> list[str]:
-        """The apps and pods that will be down in part during the reboot, because an instance can only run here."""
+        """The apps and pods that lose an instance during the reboot, because that instance can only run on this
+        host.
+        """
         return [move.app for move in self.moves.moves if move.killed and move.is_pinned] if self.moves else []
 
     def find_refusals(self) -> Iterator[Problem]:

@@ -30,7 +30,6 @@ from mesosctl.support.text import host_list
 
 POLL = 1.0
 STOPPED = "the remaining hosts were not changed. Fix this, then run the same command again"
-"""The advice that is printed after a failure."""
 
 REQUEST = Command(name="reboot request", check=f"[ -e {needs.REQUESTED} ]", apply=f": >{needs.REQUESTED}")
 """Marks a host as one that still has to reboot."""
@@ -39,7 +38,10 @@ _FORGET_DRAIN = Command(name="end of the drain", check=f"[ ! -e {needs.DRAINED} 
 
 
 def apply_quietly(context: ClusterWriter, command: Command) -> None:
-    """Apply a command to the selected hosts, without a line on the screen. The audit log has it."""
+    """Apply a command to the selected hosts, without a line on the screen. The audit log still records it.
+
+    A `Command` runs its shell code `apply` only if its `check` fails.
+    """
     with context.open_writing_run() as run:
         run.on_hosts(
             context.action, run.hosts, lambda host: run.apply(host, context.action, [command], APPLY, unlock=False)
@@ -113,7 +115,8 @@ class Batch:
     def _gather_needs(self, hosts: Sequence[Host], *, of_all: bool = True) -> dict[str, needs.Needs]:
         """Ask the hosts whether they need a reboot or are drained, and return the answers by host name.
 
-        A host that cannot be reached raises MesosctlError, or is left out if `of_all` is false.
+        With `of_all`, a host that cannot be reached raises MesosctlError. Otherwise that host is missing from the
+        result.
         """
         with self.context.on(*hosts).open_run() as run:
             answers = needs.gather_needs(run, self.context.facts, with_updates=False)
@@ -141,7 +144,7 @@ class Batch:
             record = Command(name="record of the drain", check=f"[ -s {needs.DRAINED} ]", apply=write)
             apply_quietly(self.context.on(*in_service), record)
 
-        # Deactivate the other agents first, so that no task moves within the batch.
+        # Before the first agent is drained, deactivate the others, so that no task moves within the batch.
         for host, _ in plans[1:]:
             with drain.open_drain(self.context, host) as draining:
                 draining.deactivate()
@@ -192,9 +195,7 @@ class Batch:
         return {id: min(app.wanted, app.ready_count) for id, app in self._read_workloads().items()}
 
     def _read_workloads(self) -> dict[str, AppState]:
-        """Return Marathon's apps and pods by id. There are none if the batch has no agent or the cluster no
-        Marathon.
-        """
+        """Return Marathon's apps and pods by id, or none if the batch has no agent or the cluster has no Marathon."""
         if not (any(turn.moves for turn in self.turns) and self.context.cluster.with_role(Role.MARATHON)):
             return {}
         with self.context.apis() as apis:
@@ -203,7 +204,7 @@ class Batch:
     def _wait_for_apps(self, before: dict[str, int]) -> None:
         """Wait until the apps of these hosts have as many ready instances as `before`.
 
-        The next host may have the only other replica of a database that is still starting here.
+        Otherwise the next host might go down with the only other replica of a database that is still starting here.
         """
         lagging = sorted({move.app for turn in self.turns if turn.moves for move in turn.moves.moves})
 

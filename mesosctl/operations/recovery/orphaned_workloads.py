@@ -35,6 +35,7 @@ from mesosctl.tasks.marathon.service import get_framework_name
 from mesosctl.tasks.mesos.flags import agent_flags
 
 LOST_VOLUMES = "lost-volumes"
+"""The id with which the operator accepts the loss of volumes: `--accept lost-volumes`."""
 COPY_FIRST = "save the data that you need first: mesosctl volume export APP FILE"
 END_SECONDS = 90
 """How long `await_release` waits at most for the orphaned tasks to be killed."""
@@ -117,12 +118,14 @@ def gather_workloads(context: ClusterReader) -> Workloads:
         holders = [cluster.host(agent.host) for agent in answers if agent.volumes and cluster.can(Capability.TRASH)]
         holdings = apis.trash().holdings(holders) if holders else []
 
-    # The facts show what a stopped agent has in its work directory, but not what it has on other disks.
+    # For an agent that does not answer, use the "facts" that were read from its host over SSH. They show what it has in
+    # its work directory, but not what it has on other disks.
     reports = [report_from_disk(agent.host, facts[agent.host].mesos) if agent.error else agent for agent in answers]
     fully_known = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}
 
     framework_name = get_framework_name(cluster)
-    # The files of Apache's agent do not give the name of a task's framework, so the id stands in for it.
+    # The files of Apache's agent do not give the name of a task's framework. `task.framework` is then the framework's
+    # id.
     tasks: list[Task] = []
     for report in reports:
         for task in report.tasks:
@@ -157,7 +160,8 @@ def compute_losses(
 ) -> Losses:
     """Return which of the `workloads` are lost if Marathon runs with this `state` and `framework_id`.
 
-    `framework_id` is "" if it is unknown, as with Apache's Marathon. `former` is the id that Marathon has until then.
+    `framework_id` is "" if it is unknown, as with Apache's Marathon. `former` is the framework id that Marathon has
+    before it gets that state.
     """
     cluster, instances, abandoned = (
         context.cluster,
@@ -190,9 +194,7 @@ def compute_losses(
 
 
 def end_former_marathons(context: ClusterWriter, framework_ids: Sequence[str]) -> None:
-    """Tear down the frameworks of Marathons that will never subscribe again. Their tasks die, but their volumes
-    stay.
-    """
+    """Tear down the frameworks of Marathons that will never subscribe again. Their tasks die, but volumes stay."""
     for framework_id in framework_ids:
         context.record_change(f"teardown of the previous Marathon {framework_id}")
         with context.apis() as apis:
@@ -249,7 +251,11 @@ def _poll_for_release(context: ClusterReader, volumes: Collection[Volume], endin
 
 
 def _has_one_disk(facts: Facts) -> bool:
-    """Whether all volumes of an agent are in its work_dir. Further disks can only be declared in JSON."""
+    """Whether all volumes of an agent are in its work_dir.
+
+    Further disks can only be declared in JSON, with the key `source`. If the resources are in a file, they may have
+    such a disk.
+    """
     resources = facts.mesos.agent.flags.get("resources", "") if facts.mesos.agent else ""
     return not resources.startswith("file://") and '"source"' not in resources
 

@@ -75,7 +75,9 @@ class Arrival:
     """The jobs whose schedules are disabled."""
 
     def find_refusals(self) -> Iterator[Problem]:
-        """Yield one refusal for the lost features and one for the gained rights, if there are any."""
+        """Yield the problems that stop the restore until they are accepted: one for lost features, one for gained
+        rights.
+        """
         fix = f"change what you can in this inventory, or in the old cluster before another backup ({PROCEDURE})"
         for id, heading, listed in (
             (LOST_FEATURES, "these will not work here as they did:", self.lost_features),
@@ -103,7 +105,7 @@ def is_outgrowing(cluster: Cluster, facts: Mapping[str, Facts], backup: Data) ->
 def require_empty(cluster: Cluster, present: Data) -> None:
     """Raise RefusedError if the cluster already has apps or jobs.
 
-    Otherwise the volumes from a trial restore would be kept in place of those from the final backup.
+    They may be left from a trial restore. Their volumes would then be kept in place of those from the final backup.
     """
     if names := [*sorted(trees.list_app_versions(present)), *(f"job {id}" for id in trees.list_jobs(present))]:
         raise RefusedError(
@@ -292,6 +294,7 @@ def _scale_to_zero(records: Mapping[str, Any], ids: Collection[str]) -> dict[str
         scale = {"instances": 0} if kind == "app" else {"scaling": {**records[key]["scaling"], "instances": 0}}
         changes[key] = {**records[key], **scale}
 
+    # The field `app` of an instance's record is a pair of the app's id and version.
     for key, record in records.items():
         if key.startswith(trees.INSTANCE) and record["app"][0] in ids:
             has_data = record.get("reservation") and record["goal"] != "Decommissioned"

@@ -5,8 +5,15 @@ would form a quorum of their own. So the operation first blocks the routes to th
 surviving servers, keeps a copy of their data, and configures everything without the lost hosts. The survivor with the
 newest data starts first, so that no election is held without it.
 
-The inventory is written last. Until then, the same command finds the same hosts on any control machine, and continues
-an interrupted recovery.
+The inventory is written last. Until then it still lists the lost hosts, so any operator can run the same command again
+to continue an interrupted recovery.
+
+Words used here:
+
+- resource: a desired state on a host, such as a file or a running service.
+- step: a named stage of the work, with a function that returns each host's resources for it.
+- run: applies a list of steps to the hosts. A host that fails is skipped for the rest of that run.
+- refusal: a failed safety check, which stops the operation.
 """
 
 from __future__ import annotations
@@ -55,7 +62,7 @@ OVERRIDDEN = (
     *("zookeeper-members", "zookeeper-unfinished", "zookeeper-data"),
     *("mesos-master-left", "mesos-quorum-to-one", "mesos-quorum-step"),
 )
-"""The ids of the safety checks that are overridden, because they forbid the very thing that this operation does."""
+"""The ids of the safety checks that are skipped, because they forbid the very thing that this operation does."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,7 +79,7 @@ class Rebuild(Plan):
     resumed: bool
     """Whether an earlier run has copied the data, and begun to configure the new ensemble."""
     losses: Losses
-    """The tasks and volumes that the newest survivor's data does not know, and that Marathon will give up."""
+    """The tasks and volumes that are not recorded in the newest survivor's data. Marathon will kill or release them."""
 
     @property
     def newest(self) -> str:
@@ -133,9 +140,10 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         servers = after.cluster.with_role(Role.ZOOKEEPER)
         self._check_survivors(after)
 
+        # If a server already has the new list of members, an earlier attempt was interrupted.
         members = {host.zookeeper_id for host in servers}
         resumed = any(set(context.facts[host.name].zookeeper.peers) == members for host in servers)
-        # A resumed run skips this check: the lost hosts are cut off by then, and there is no way back.
+        # A resumed recovery skips this check: the lost hosts are cut off by then, and there is no way back.
         if not resumed:
             refuse(self._find_signs_of_life(context))
 
@@ -219,7 +227,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         return Outcome()
 
     def _edit_inventory(self, cluster: Cluster) -> bytes:
-        """Return the text of the inventory with the lost hosts moved to `lost_hosts`, and an automatic
+        """Return the inventory's text with the lost hosts moved to `lost_hosts`, and with an automatic
         `mesos.quorum`.
         """
         text = edit.with_automatic_quorum(cluster.path, edit.read(cluster.path))
@@ -231,7 +239,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
     def _check_survivors(self, after: ClusterReader) -> None:
         """Raise RefusedError if a ZooKeeper, master or Marathon host is unreachable, but was not listed as lost.
 
-        Such a server might have the newest data, and would keep the list of the old ensemble.
+        Such a server might have the newest data. It would also miss the new configuration, and keep the old list of
+        ensemble members.
         """
         unreachable = [
             host.name for host in after.cluster.hosts if host.roles & DECISIVE and host.name not in after.facts
@@ -290,6 +299,7 @@ def _may_be_forwarded(host: Host) -> bool:
 def _build_port_probe(cluster: Cluster, lost: Sequence[Host]) -> str:
     """Return a shell program that reports which lost hosts answer on their SSH, ZooKeeper or master ports."""
     ports = (cluster.zookeeper.client_port, cluster.zookeeper.election_port, cluster.mesos.master.port)
+    # The script tries one connection ("knock") for each of these lines.
     lines = (f"{host.name} {host.address} {port}" for host in lost for port in (host.sshd_port, *ports))
     return render_script("operations/recovery/recover_quorum.sh", {"knocks": "\n".join(lines)})
 
@@ -323,7 +333,7 @@ def _make_step(name: str) -> Step:
 def _make_client_steps() -> list[Step]:
     """Return the steps that configure and start the services which come after ZooKeeper.
 
-    They apply whole stages, because some of these services have settings that name the lost hosts.
+    These steps also rewrite the services' files, because some of their settings name the lost hosts.
     """
     return [services.make_starting_step(step.stage) for step in services.make_start_steps()[1:]]
 

@@ -3,8 +3,8 @@
 The control machine, where mesosctl runs, keeps the cluster's certificates and passwords in its "vault". A "generation"
 is one certificate authority (CA) with one set of passwords, and a "rotation" replaces one generation by the next.
 
-The hosts have all passwords and their own certificates, but not the CA's private key. So what they have is stored as
-the old generation of a rotation that has just begun. `secure.rotate_secrets` then finishes that rotation, without an
+The hosts have all passwords and their own certificates, but not the CA's private key. So what the hosts have is stored
+as the old generation of a rotation that has just begun. `secure.rotate_secrets` then finishes that rotation, without an
 outage.
 """
 
@@ -44,7 +44,7 @@ FILES = ("ca.pem", "credentials", SEEDS, "zk", "zk-logins", "certificate.pem", "
 """The files that are read from each host's configuration directory."""
 
 HostFiles = Mapping[str, str]
-"""The content of a host's `FILES` and of ZooKeeper's `KEYSTORE`; "" for a missing one."""
+"""The content of a host's `SECRET_FILES` and of ZooKeeper's `KEYSTORE`; "" for a missing one."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,6 +88,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         # The stored vault is usable only if it matches the CAs that the hosts trust.
         stored = vault.read(ClusterState(cluster.state_dir))
         usable = None if authority.check_machine_is_current(cluster, trusted) else stored
+
         # Without the CA's key no certificate can be issued, so a rotation to a new CA has to begin.
         if usable and not usable.newest.authority.key:
             usable = vault.add_new_generation(replace(usable, hosts={}), cluster)
@@ -135,10 +136,11 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
 
 
 def rebuild_vault(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | None:
-    """Return a vault with the generations that the masters accept, followed by a new one.
+    """Return a vault with the generations that the masters accept, followed by a new generation.
 
-    Returns None if no master has intact files. Masters with the most common `ca.pem` are tried first. One master is
-    enough: in an interrupted rotation the hosts are at most one step apart, so all of them accept what any master uses.
+    Returns None if no master has intact files. Masters with the most common `ca.pem` are tried first. The files of one
+    master are enough. Even in an interrupted rotation the hosts are at most one step apart, so all of them accept what
+    any master uses.
     """
     masters = [files[host.name] for host in cluster.with_role(Role.MASTER) if host.name in files]
     agreeing = Counter(master["ca.pem"] for master in masters)
@@ -155,12 +157,12 @@ def rebuild_vault(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | N
 
 
 def add_host_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> Vault:
-    """Return the vault with the certificates that the hosts have. Those stay in use until all hosts trust the new
-    CA.
-    """
+    """Return the vault with the hosts' present certificates, which stay in use until all hosts trust the new CA."""
     hosts: dict[str, Certified] = {}
     for name, host_files in files.items():
         if certified := _read_certificate(host_files, recovered):
+            # Only a server's certificate is also valid for TLS clients. An agent's is filed under the agent's
+            # principal.
             is_for_clients_too = certificates.identifies_clients(certified.identity.certificate)
             hosts[name if is_for_clients_too else agent_principal(name)] = certified
     return replace(recovered, hosts={**recovered.hosts, **hosts})
@@ -171,8 +173,8 @@ def _parse_generations(
 ) -> tuple[Generation, ...]:
     """Return the generations that a master's files contain: one for each CA in its `ca.pem`, without the CA's key.
 
-    All files list the generations in the same order. A password that the inventory sets itself belongs to no
-    generation. `seeds` has an entry for each generation, from the master's `SEEDS` file, or is empty without that file.
+    All files list the generations in the same order. A seed is the secret from which the agents' passwords are derived.
+    `seeds` has an entry for each generation, from the master's `SEEDS` file, or is empty without that file.
     """
     credentials = json.loads(master["credentials"])["credentials"]
     logins = [master["zk"].removeprefix("zk://").rpartition("@")[0], *master["zk-logins"].split()]
@@ -204,7 +206,7 @@ def _read_certificate(files: HostFiles, recovered: Vault) -> Certified | None:
 
 
 def _read_host_files(context: ClusterReader) -> dict[str, HostFiles]:
-    """Read `FILES` and ZooKeeper's keystore from all reachable hosts, and return them by host name."""
+    """Read `SECRET_FILES` and ZooKeeper's keystore from all reachable hosts, and return them by host name."""
     paths = {name: f"{configuration_directory(context.cluster)}/{name}" for name in FILES} | {KEYSTORE: KEYSTORE}
     program = "".join(f'tell {name} "$(base64 -w 0 {sh(path)} 2>/dev/null)"\n' for name, path in paths.items())
     with context.on(*(host for host in context.cluster.hosts if host.name in context.facts)).open_run() as run:
@@ -230,5 +232,8 @@ def _make_no_master_error(context: ClusterReader) -> MesosctlError:
 
 
 def _pick_password(values: Sequence[str], index: int) -> str:
-    """Return the password of the generation at `index`. One that a rotation does not replace is listed only once."""
+    """Return the password of the generation at `index`.
+
+    A password that the rotation does not replace is listed only once, and applies to all generations.
+    """
     return values[min(index, len(values) - 1)]
