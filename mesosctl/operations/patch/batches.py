@@ -36,7 +36,7 @@ class Occupancy:
         """Return what a drain of this host alone would do, or None if it has no registered agent."""
         if not (host.has(Role.AGENT) and (agent := find_agent_of_host(host, self.agents))):
             return None
-        moves = drain_plan.plan_moves(agent, self.agents, self.workloads, {}, waits_for_room=False)
+        moves = drain_plan.plan_moves(agent, self.agents, self.workloads, original={}, waits_for_room=False)
         return Moves(agent, moves, self.others.get(agent.id, ()), self.runs.get(agent.hostname, ()))
 
     def can_spare(self, plans: Sequence[Moves]) -> bool:
@@ -47,19 +47,25 @@ class Occupancy:
         """
         if len(plans) < 2:
             return True
+
         first, *rest = (plan.agent for plan in plans)
-        for joint in drain_plan.plan_moves(
-            first, self.agents, self.workloads, {}, waits_for_room=False, together_with=rest
-        ):
-            alone = [move.killed for plan in plans for move in plan.moves if move.app == joint.app]
-            if joint.killed > min(sum(alone), max(*alone, joint.instances // BATCHES)):
+        joint_moves = drain_plan.plan_moves(
+            first, self.agents, self.workloads, original={}, waits_for_room=False, together_with=rest
+        )
+        for joint in joint_moves:
+            killed_alone = [move.killed for plan in plans for move in plan.moves if move.app == joint.app]
+            tenth_of_instances = joint.instances // BATCHES
+            tolerable = max(*killed_alone, tenth_of_instances)
+            if joint.killed > min(sum(killed_alone), tolerable):
                 return False
         return True
 
 
 def compute_batch_size(hosts: Sequence[Host], parallel: int) -> int:
     """Return the size of a full batch: a tenth of the agents, as when services restart, but at most `parallel`."""
-    return max(1, min(parallel, -(-sum(not is_server(host) for host in hosts) // BATCHES)))
+    agent_count = sum(not is_server(host) for host in hosts)
+    tenth_of_agents = (agent_count + BATCHES - 1) // BATCHES  # rounded up
+    return max(1, min(parallel, tenth_of_agents))
 
 
 def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) -> list[Turn]:

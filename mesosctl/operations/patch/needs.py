@@ -67,10 +67,11 @@ def make_updates_resource(cluster: Cluster, host: Host, facts: Facts) -> Updates
 
     Those two are left to `mesosctl upgrade`, which can roll them back.
     """
-    services = package_versions.map_packages_to_services(
+    packages = package_versions.map_packages_to_services(
         cluster, host, facts, software=package_versions.CLUSTER_SOFTWARE
     )
-    held = tuple(package_versions.split_package_version(word, facts.package_manager)[0] for word in services)
+    names_and_versions = (package_versions.split_package_version(name, facts.package_manager) for name in packages)
+    held = tuple(name for name, _ in names_and_versions)
     return Updates(manager=facts.package_manager, held=held, proxy=list_package_manager_variables(cluster))
 
 
@@ -94,15 +95,19 @@ def gather_needs(run: Run, facts: Mapping[str, Facts], *, with_updates: bool) ->
 def parse_needs(answer: PrintedValues) -> Needs:
     """Parse the output of `needs.sh`."""
     outdated = answer.first("outdated").split()
-    reasons = (
-        answer.first("requested") and ON_REQUEST,
-        answer.first("reason"),
-        outdated and f"old libraries are in use by {list_some(outdated, 'programs')}",
-    )
+    if answer.first("requested"):
+        reboot_reason = ON_REQUEST
+    elif answer.first("reason"):
+        reboot_reason = answer.first("reason")
+    elif outdated:
+        reboot_reason = f"old libraries are in use by {list_some(outdated, 'programs')}"
+    else:
+        reboot_reason = ""
+
     return Needs(
         updates=tuple(answer.first("updates").split()),
         unread=answer.first("unread"),
-        reboot=next((str(reason) for reason in reasons if reason), ""),
+        reboot=reboot_reason,
         is_requested=bool(answer.first("requested")),
         drained_by=answer.first("drained"),
     )

@@ -57,18 +57,19 @@ class Patch(Operation[PatchPlan, Patched]):
 
     def plan(self, context: ClusterReader) -> PatchPlan:
         """Ask the hosts what they need, refuse what is unsafe, and put the hosts in order."""
-        by_host = self._gather_needs(context)
-        is_resumed = any(need.is_requested or need.drained_by == self.action for need in by_host.values())
+        host_needs = self._gather_needs(context)
+        is_resumed = any(need.is_requested or need.drained_by == self.action for need in host_needs.values())
         if not self.with_updates:
-            by_host = {name: _adjust_for_reboot(need, is_resumed) for name, need in by_host.items()}
-        hosts = [host for host in context.limit.hosts if by_host[host.name].any or by_host[host.name].unread]
+            host_needs = {name: _adjust_for_reboot(need, is_resumed) for name, need in host_needs.items()}
+        # A host whose updates could not be listed (`unread`) is included, so that the problem is reported below.
+        hosts = [host for host in context.limit.hosts if host_needs[host.name].any or host_needs[host.name].unread]
 
         statuses = _gather_server_statuses(context)
         if hosts:
             _refuse_broken_servers(statuses)
 
         occupancy = _read_occupancy(context, hosts)
-        turns = [Turn(host=host, needs=by_host[host.name], moves=occupancy.plan_drain(host)) for host in hosts]
+        turns = [Turn(host=host, needs=host_needs[host.name], moves=occupancy.plan_drain(host)) for host in hosts]
         self._refuse_unsafe(turns, context)
         turns = planning.order_turns([planned for planned in turns if planned.needs.any], statuses)
 
@@ -82,8 +83,8 @@ class Patch(Operation[PatchPlan, Patched]):
         These are only the apps that lose tasks on an agent that was drained before, and so stays drained. All other
         apps must work again when their host returns.
         """
-        planned = (turn.moves for turn in plan.turns if turn.moves and turn.moves.agent.deactivated)
-        return Impact(interrupted={app for moves in planned for app in moves.killed})
+        drain_plans = (turn.moves for turn in plan.turns if turn.moves and turn.moves.agent.deactivated)
+        return Impact(interrupted={app for moves in drain_plans for app in moves.killed})
 
     def apply(self, plan: PatchPlan, context: ClusterWriter) -> Patched:
         """Take the hosts through their turns, batch by batch."""
@@ -108,9 +109,8 @@ class Patch(Operation[PatchPlan, Patched]):
 
     def _refuse_unsafe(self, turns: Sequence[Turn], context: ClusterReader) -> None:
         """Raise RefusedError if a turn has a problem that the operator has not overridden with `--accept`."""
-        refuse(
-            (refusal for planned in turns for refusal in planned.find_refusals()), context.accepted, command=self.action
-        )
+        problems = (problem for planned in turns for problem in planned.find_refusals())
+        refuse(problems, context.accepted, command=self.action)
 
     def _choose_batches(self, plan: PatchPlan, context: ClusterWriter) -> Iterator[tuple[turn.Batch, int]]:
         """Yield each batch, with the number of hosts that came before it.
@@ -119,11 +119,11 @@ class Patch(Operation[PatchPlan, Patched]):
         """
         pending = list(plan.turns)
         while pending:
-            current = turn.wait_until_working(context, _list_servers(context), self.timeout)
+            cluster_status = turn.wait_until_working(context, _list_servers(context), self.timeout)
             done = len(plan.turns) - len(pending)
             # The leaders may have changed, so order the remaining hosts again.
             if done:
-                pending = planning.order_remaining_turns(pending, {host.host: host for host in current.hosts})
+                pending = planning.order_remaining_turns(pending, {host.host: host for host in cluster_status.hosts})
 
             # Earlier turns have moved tasks, so ask again what runs where.
             occupancy = _read_occupancy(context, [waiting.host for waiting in pending])
@@ -175,10 +175,11 @@ def _read_occupancy(context: ClusterReader, hosts: Sequence[Host]) -> Occupancy:
     with context.apis() as apis:
         master = apis.master()
         marathon = apis.marathon if context.cluster.with_role(Role.MARATHON) else None
-        running, runs = (workloads.read_states(marathon), runs_by_host(marathon)) if marathon else ({}, {})
-        own = marathon.framework_id() if marathon else None
-        others = {
-            agent_id: tuple(name for id, name in frameworks.items() if id != own)
+        app_states = workloads.read_states(marathon) if marathon else {}
+        job_runs = runs_by_host(marathon) if marathon else {}
+        marathon_id = marathon.framework_id() if marathon else None
+        other_frameworks = {
+            agent_id: tuple(name for id, name in frameworks.items() if id != marathon_id)
             for agent_id, frameworks in master.frameworks_by_agent().items()
         }
-        return Occupancy(master.agents(), running, others, runs)
+        return Occupancy(master.agents(), app_states, other_frameworks, job_runs)

@@ -71,11 +71,14 @@ def order_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> li
     """
 
     def risk(turn: Turn) -> tuple[bool, bool, int, bool, bool]:
-        leads = _count_leaderships(statuses.get(turn.host.name))
-        return not turn.needs.drained_by, not turn.needs.updates, leads, bool(turn.down), is_server(turn.host)
+        is_interrupted = bool(turn.needs.drained_by)
+        leaderships = _count_leaderships(statuses.get(turn.host.name))
+        return not is_interrupted, not turn.needs.updates, leaderships, bool(turn.down), is_server(turn.host)
 
-    first = min(turns, key=risk, default=None)
-    return [first, *order_remaining_turns([turn for turn in turns if turn is not first], statuses)] if first else []
+    if not turns:
+        return []
+    first = min(turns, key=risk)
+    return [first, *order_remaining_turns([turn for turn in turns if turn is not first], statuses)]
 
 
 def order_remaining_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[Turn]:
@@ -85,7 +88,8 @@ def order_remaining_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStat
     """
 
     def rank(turn: Turn) -> tuple[bool, bool, int]:
-        return not turn.needs.drained_by, not is_server(turn.host), _count_leaderships(statuses.get(turn.host.name))
+        is_interrupted = bool(turn.needs.drained_by)
+        return not is_interrupted, not is_server(turn.host), _count_leaderships(statuses.get(turn.host.name))
 
     return sorted(turns, key=rank)
 

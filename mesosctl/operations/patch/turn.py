@@ -130,16 +130,20 @@ class Batch:
         The agents are drained one at a time, because two drains cannot scale the same app. Agents with tasks that
         cannot move are drained last.
         """
-        plans = sorted(((turn.host, turn.moves) for turn in turns if turn.moves), key=lambda pair: bool(pair[1].killed))
+        plans = [(turn.host, turn.moves) for turn in turns if turn.moves]
+        plans.sort(key=lambda host_and_moves: bool(host_and_moves[1].killed))
         if not plans:
             return
 
         # Mark the agents that are in service now. Only those are put back in service afterwards.
         with self.context.apis() as apis:
             agents = apis.master().agents()
-        if in_service := [
-            host for host, _ in plans if (agent := find_agent_of_host(host, agents)) and not agent.deactivated
-        ]:
+        in_service: list[Host] = []
+        for host, _ in plans:
+            agent = find_agent_of_host(host, agents)
+            if agent and not agent.deactivated:
+                in_service.append(host)
+        if in_service:
             write = f"mkdir -p {STATE_DIR} && echo {self.context.action} >{needs.DRAINED}"
             record = Command(name="record of the drain", check=f"[ -s {needs.DRAINED} ]", apply=write)
             apply_quietly(self.context.on(*in_service), record)
@@ -175,8 +179,11 @@ class Batch:
         command = Command(name="reboot", check=check, apply=f"echo {attempt} >{needs.REQUESTED} && {start}")
         apply_quietly(self.context.on(*hosts), command)
 
+        # A host's lock does not survive its reboot.
         if lock := self.context.lock:
             lock.held.difference_update(host.name for host in hosts)
+
+        # A host is back when it answers and its marker file is gone.
         away = list(hosts)
 
         def are_back() -> bool:

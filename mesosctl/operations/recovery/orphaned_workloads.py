@@ -115,6 +115,7 @@ def gather_workloads(context: ClusterReader) -> Workloads:
     agents = cluster.with_role(Role.AGENT)
     with context.apis() as apis:
         answers = apis.agent_reports([host for host in agents if host.name in facts])
+        # Ask the agents that have volumes whether their trash has room for them.
         holders = [cluster.host(agent.host) for agent in answers if agent.volumes and cluster.can(Capability.TRASH)]
         holdings = apis.trash().holdings(holders) if holders else []
 
@@ -163,28 +164,28 @@ def compute_losses(
     `framework_id` is "" if it is unknown, as with Apache's Marathon. `former` is the framework id that Marathon has
     before it gets that state.
     """
-    cluster, instances, abandoned = (
-        context.cluster,
-        trees.collect_instance_ids(state),
-        trees.list_abandoned_frameworks(state),
-    )
+    cluster = context.cluster
+    instances = trees.collect_instance_ids(state)
+    # The operator has chosen to leave the tasks of these former Marathons running.
+    abandoned = trees.list_abandoned_frameworks(state)
 
     def is_own(owner: str) -> bool:
+        """Whether a framework id is that of the restored Marathon. An unknown id is assumed to be."""
         return not framework_id or owner in ("", framework_id)
 
     tasks = [task for task in workloads.tasks if task.framework_id not in abandoned]
     predecessors = {task.framework_id for task in tasks if not is_own(task.framework_id)}
-    volumes = [volume for volume in workloads.volumes if not instances.has_volume(volume.id)]
+    unknown_volumes = [volume for volume in workloads.volumes if not instances.has_volume(volume.id)]
     marathons = cluster.with_role(Role.MARATHON)
     return Losses(
         tasks=tuple(task for task in tasks if task.framework_id in predecessors or not instances.has_task(task.id)),
-        volumes=tuple(volume for volume in volumes if is_own(volume.framework_id)),
+        volumes=tuple(volume for volume in unknown_volumes if is_own(volume.framework_id)),
         trash={name: kept for name, facts in context.facts.items() if (kept := _read_trash_retention(facts))},
         too_full=workloads.too_full,
         trash_caveats=workloads.trash_caveats,
         ownerless=tuple(
             volume
-            for volume in volumes
+            for volume in unknown_volumes
             if not is_own(volume.framework_id) and volume.framework_id in (former, *predecessors)
         ),
         former_marathons=tuple(sorted(predecessors)),
@@ -212,8 +213,8 @@ def await_release(context: ClusterWriter, losses: Losses) -> None:
     not_offered = {volume for volume in losses.volumes if volume.host in drained}
     unreleased = _poll_for_release(context, set(losses.volumes) - not_offered, losses.tasks)
     if unreleased:
-        marathon = services.make_restart_step(MARATHON, secrets.token_hex(4))
-        run_steps(context, [marathon], "The volumes are not released yet. Next: mesosctl restart marathon")
+        restart_marathon = services.make_restart_step(MARATHON, secrets.token_hex(4))
+        run_steps(context, [restart_marathon], "The volumes are not released yet. Next: mesosctl restart marathon")
         unreleased = _poll_for_release(context, unreleased, losses.tasks)
 
     unreleased |= not_offered
@@ -230,24 +231,22 @@ def _poll_for_release(context: ClusterReader, volumes: Collection[Volume], endin
 
     The wait ends `OFFER_SECONDS` after one of the `ending` tasks was last seen, and after `END_SECONDS` at the latest.
     """
-    left, ending_ids = set(volumes), {task.id for task in ending}
+    remaining = set(volumes)
+    ending_ids = {task.id for task in ending}
     began = last_task_seen = time.monotonic()
 
     with context.apis() as apis:
-        while left and time.monotonic() < min(began + END_SECONDS, last_task_seen + OFFER_SECONDS):
+        while remaining and time.monotonic() < min(began + END_SECONDS, last_task_seen + OFFER_SECONDS):
             time.sleep(1)
-            for report in apis.agent_reports(
-                [context.cluster.host(name) for name in {remaining.host for remaining in left}]
-            ):
-                present = {volume.id for volume in report.volumes}
-                left = {
-                    remaining
-                    for remaining in left
-                    if remaining.host != report.host or report.error or remaining.id in present
-                }
+            hosts = [context.cluster.host(name) for name in {volume.host for volume in remaining}]
+            for report in apis.agent_reports(hosts):
+                if not report.error:
+                    present = {volume.id for volume in report.volumes}
+                    on_host = {volume for volume in remaining if volume.host == report.host}
+                    remaining -= {volume for volume in on_host if volume.id not in present}
                 if any(task.id in ending_ids for task in report.tasks):
                     last_task_seen = time.monotonic()
-    return left
+    return remaining
 
 
 def _has_one_disk(facts: Facts) -> bool:
@@ -266,4 +265,5 @@ def _read_trash_retention(facts: Facts) -> str:
     This reads the agent's actual flags, because the inventory's value may not have been applied yet.
     """
     retention = facts.mesos.agent.flags.get("volume_retention", "") if facts.mesos.agent else ""
-    return retention if re.search("[1-9]", retention) else ""
+    is_nonzero = re.search("[1-9]", retention)
+    return retention if is_nonzero else ""

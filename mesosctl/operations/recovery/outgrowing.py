@@ -35,7 +35,9 @@ from mesosctl.tasks.marathon.flags import build_marathon_flags
 from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.safety_checks.runtime import reads_registry_in_zookeeper
 
-LOST_FEATURES, GAINED_RIGHTS = "lost-features", "gained-rights"
+# The ids that the operator passes to `--accept` to go ahead despite the differences.
+LOST_FEATURES = "lost-features"
+GAINED_RIGHTS = "gained-rights"
 PROCEDURE = "docs/migrating.md#outgrow-the-bundled-runtime"
 
 
@@ -122,7 +124,8 @@ def adapt_backup(cluster: Cluster, backup: Data, saved: Collection[SavedVolume],
     `saved` has the volumes whose data is in the backup. Raises RefusedError if the cluster's Marathon cannot use the
     backup at all.
     """
-    setup, records = _read_marathon_setup(cluster), trees.decode_records(backup)
+    setup = _read_marathon_setup(cluster)
+    records = trees.decode_records(backup)
     if saved and not setup.reserves:
         raise RefusedError(
             "the backup has volumes, which this cluster's Marathon cannot create; nothing was changed",
@@ -133,8 +136,10 @@ def adapt_backup(cluster: Cluster, backup: Data, saved: Collection[SavedVolume],
     definitions = [*_read_apps_and_pods(records), *(_Definition(f"job {job.id}", make_job_app(job)) for job in jobs)]
     findings = _find_differences(definitions, cluster, setup)
 
+    # Scale the apps and pods to 0 that cannot run here. Jobs need no scaling, so they are filtered out.
     obstacles = [*findings[Effect.REFUSED], *findings[Effect.FAILS]]
     suspended = sorted({name for name, _ in obstacles} & trees.list_app_versions(backup).keys())
+    # None removes the record of the event subscribers.
     changes = {**_deactivate_jobs(records), **_scale_to_zero(records, suspended), trees.SUBSCRIBERS: None}
 
     return Arrival(
@@ -198,7 +203,8 @@ def _find_differences(
     Returns, for each kind of effect, pairs of a definition's name and a description.
     """
     agents = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT)]
-    hostnames, site = [flags["hostname"] for flags in agents], _describe_site(cluster, agents)
+    hostnames = [flags["hostname"] for flags in agents]
+    site = _describe_site(cluster, agents)
 
     findings: dict[Effect, list[tuple[str, str]]] = {effect: [] for effect in Effect}
     for definition in definitions:
@@ -251,7 +257,7 @@ def _list_left_behind(
     unsaved = sorted({volume.app for volume in instances.list_volumes(backup) if volume.id not in saved_ids})
     # The subscribers' URLs are not listed, because they may contain passwords.
     subscribers = ["event subscribers"] if records.get(trees.SUBSCRIBERS) else []
-    left = (
+    candidates = (
         Difference("volumes will be empty, because the backup lacks their data; back up with --volumes", unsaved),
         Difference("users cannot log in; there is only the administrator's login", logins.users),
         Difference("images will be pulled without a login, unless agents have a docker_config", logins.registries),
@@ -260,7 +266,7 @@ def _list_left_behind(
         ),
         Difference("other programs' data in ZooKeeper will not be copied", trees.list_other_trees(backup)),
     )
-    return [difference for difference in left if difference.names]
+    return [difference for difference in candidates if difference.names]
 
 
 # Changes to Marathon's records, by key. A value of None removes the record.
@@ -290,7 +296,8 @@ def _scale_to_zero(records: Mapping[str, Any], ids: Collection[str]) -> dict[str
     changes: dict[str, Any] = {}
     for id in ids:
         kind = "app" if f"app:{id}" in records else "pod"
-        key = f"{kind}:{id}@{records[f'{kind}:{id}']}"
+        version = records[f"{kind}:{id}"]
+        key = f"{kind}:{id}@{version}"
         scale = {"instances": 0} if kind == "app" else {"scaling": {**records[key]["scaling"], "instances": 0}}
         changes[key] = {**records[key], **scale}
 

@@ -103,8 +103,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
     """Rebuilds the ZooKeeper ensemble, and restarts the cluster, without the lost hosts."""
 
     action = "recover quorum"
-    # No refusal can be overridden. Other edits of the inventory are applied as well, and a dangerous one has to wait
-    # until the cluster works again.
+    # The remaining safety checks suggest no `--accept`. They guard against dangerous edits of the inventory, which this
+    # operation would apply too. Such an edit has to wait until the cluster works again. (Only the loss of volumes can
+    # be accepted; see `check`.)
     accepts_with = ""
 
     def __init__(self, cluster: Cluster, lost: Sequence[str]) -> None:
@@ -136,9 +137,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
     def plan(self, context: ClusterReader) -> Rebuild:
         """Make sure that the lost hosts are really off, and find the survivor with the newest data."""
         inventory = self._edit_inventory(context.cluster)
-        after = context.with_inventory(inventory)
-        servers = after.cluster.with_role(Role.ZOOKEEPER)
-        self._check_survivors(after)
+        new_context = context.with_inventory(inventory)
+        servers = new_context.cluster.with_role(Role.ZOOKEEPER)
+        self._check_survivors(new_context)
 
         # If a server already has the new list of members, an earlier attempt was interrupted.
         members = {host.zookeeper_id for host in servers}
@@ -147,34 +148,32 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         if not resumed:
             refuse(self._find_signs_of_life(context))
 
-        survivors = fetch_server_states(after.on(*servers))
-        newest_data = next(iter(survivors.values())).extract_data(after.cluster)
+        survivors = fetch_server_states(new_context.on(*servers))
+        newest_data = next(iter(survivors.values())).extract_data(new_context.cluster)
 
         is_or_are = "Is" if len(self._lost) == 1 else "Are"
-        rebuilding = after.accepting(*OVERRIDDEN)
+        rebuilding = new_context.accepting(*OVERRIDDEN)
+        steps = [
+            _make_step("prepare"),
+            *_make_install_steps(new_context),
+            _make_step("configure"),
+            *_make_client_steps(),
+        ]
         lost_hosts = host_list(self.list_lost_hosts(), 60)
         return Rebuild(
             question=f"{is_or_are} {lost_hosts} permanently switched off? To confirm, type {ANSWER}",
             answer=ANSWER,
-            changes=[
-                PlannedRun(
-                    rebuilding,
-                    [
-                        _make_step("prepare"),
-                        *_make_install_steps(after),
-                        _make_step("configure"),
-                        *_make_client_steps(),
-                    ],
-                ),
-                PlannedRun(after, services.make_start_steps()),
-            ],
+            changes=[PlannedRun(rebuilding, steps), PlannedRun(new_context, services.make_start_steps())],
             lost=self._lost,
             inventory=inventory,
-            after=after.cluster,
+            after=new_context.cluster,
             survivors=survivors,
             resumed=resumed,
             losses=orphaned_workloads.compute_losses(
-                after, orphaned_workloads.gather_workloads(after), newest_data, trees.find_framework_id(newest_data)
+                new_context,
+                orphaned_workloads.gather_workloads(new_context),
+                newest_data,
+                trees.find_framework_id(newest_data),
             ),
         )
 
@@ -185,43 +184,42 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
     def apply(self, plan: Rebuild, context: ClusterWriter) -> Outcome:
         """Rebuild the ensemble, restart the other services, and give up what ran on the lost hosts."""
-        after = context.with_inventory(plan.inventory).accepting(*OVERRIDDEN)
+        new_context = context.with_inventory(plan.inventory).accepting(*OVERRIDDEN)
 
-        # Each phase is a run of its own. A host that fails drops out of a run, and the others must not go on to the
-        # next phase without it.
-        run_steps(after, [Step(tasks.get_stage("prepare"), _resources_for_prepare), *_make_install_steps(after)], AGAIN)
-        run_steps(after, make_stop_steps("marathon", "mesos-master", "zookeeper"), AGAIN)
+        # Each call is a separate run, which raises an error if a server fails. Within a single run, the other servers
+        # would carry on without the failed one.
+        def run(*steps: Step) -> None:
+            run_steps(new_context, list(steps), AGAIN)
+
+        # Cut off the lost hosts, stop the services, copy the data, and write the new configuration.
+        run(Step(tasks.get_stage("prepare"), _resources_for_prepare), *_make_install_steps(new_context))
+        run(*make_stop_steps("marathon", "mesos-master", "zookeeper"))
         if not plan.resumed:
-            run_steps(
-                after,
-                [Step(tasks.Stage("copy", "A copy of ZooKeeper's data", ()), partial(_resources_to_copy_data, plan))],
-                AGAIN,
-            )
-        run_steps(after, [_make_step("configure")], AGAIN)
+            run(Step(tasks.Stage("copy", "A copy of ZooKeeper's data", ()), partial(_resources_to_copy_data, plan)))
+        run(_make_step("configure"))
 
         # Start the newest survivor, then the other ZooKeeper servers, and then the services that come before Marathon.
-        run_steps(
-            after,
-            [Step(tasks.Stage("newest", "The newest server", ()), partial(_resources_to_start_newest, plan))],
-            AGAIN,
-        )
-        start = [services.make_start_steps()[0], *_make_client_steps()]
-        run_steps(after, [step for step in start if step.stage.name in BEFORE_MARATHON], AGAIN)
+        run(Step(tasks.Stage("newest", "The newest server", ()), partial(_resources_to_start_newest, plan)))
+        start_zookeeper = services.make_start_steps()[0]
+        start_steps = [start_zookeeper, *_make_client_steps()]
+        run(*(step for step in start_steps if step.stage.name in BEFORE_MARATHON))
 
         # A new master does not know the tasks of a lost agent, so Marathon learns that they are gone only when it
         # subscribes. The agents must therefore be marked as gone before Marathon starts.
         for host in plan.lost:
-            remove.mark_agent_gone(after, host)
-        run_steps(after, [step for step in start if step.stage.name not in BEFORE_MARATHON], AGAIN)
+            remove.mark_agent_gone(new_context, host)
+        run(*(step for step in start_steps if step.stage.name not in BEFORE_MARATHON))
 
+        # Tell Marathon that the volumes on the lost hosts are gone, and tear down its earlier registrations.
         for host in plan.lost:
-            remove.cancel_drain(after, host)
-            remove.give_up_or_warn(after, host, volume_moves.list_agent_hostnames(context.cluster, host))
-        orphaned_workloads.end_former_marathons(after, plan.losses.former_marathons)
-        # If this machine has no operator's key, the next bootstrap updates the hosts' SSH files.
-        if after.cluster.keys.operator_public:
-            run_steps(after, [_make_step("access")], AGAIN)
-        orphaned_workloads.await_release(after, plan.losses)
+            remove.cancel_drain(new_context, host)
+            remove.give_up_or_warn(new_context, host, volume_moves.list_agent_hostnames(context.cluster, host))
+        orphaned_workloads.end_former_marathons(new_context, plan.losses.former_marathons)
+
+        # Update the hosts' SSH files. That needs this machine's SSH key; without one, it is left to the next bootstrap.
+        if new_context.cluster.keys.operator_public:
+            run(_make_step("access"))
+        orphaned_workloads.await_release(new_context, plan.losses)
 
         context.write_inventory(plan.inventory)
         return Outcome()
@@ -236,14 +234,16 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             text = edit.with_lost_host(cluster.path, text, remove.require_ip_address(host))
         return text
 
-    def _check_survivors(self, after: ClusterReader) -> None:
+    def _check_survivors(self, new_context: ClusterReader) -> None:
         """Raise RefusedError if a ZooKeeper, master or Marathon host is unreachable, but was not listed as lost.
 
         Such a server might have the newest data. It would also miss the new configuration, and keep the old list of
         ensemble members.
         """
         unreachable = [
-            host.name for host in after.cluster.hosts if host.roles & DECISIVE and host.name not in after.facts
+            host.name
+            for host in new_context.cluster.hosts
+            if host.roles & DECISIVE and host.name not in new_context.facts
         ]
         if unreachable:
             all_lost_hosts = " ".join([*self.list_lost_hosts(), *unreachable])
@@ -277,23 +277,28 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         fix = "switch it off, or start its ZooKeeper to regain the quorum. Two ensembles would both run the apps"
         if any(host.name not in logins.failures for host in self._lost):
+            # Without any hosts as arguments, the command refills emptied servers instead of dropping them.
             fix += ". If it was only reinstalled or emptied, it can stay: mesosctl recover quorum"
         refusals = [
             Problem("host-not-lost", (name,), f"it can still be reached from {host_list(reaching, 60)}", fix)
             for name, reaching in reached_from.items()
             if reaching
         ]
-        if not refusals and (
-            serving := [host.name for host in disasters.list_serving_hosts(context.cluster, context.facts)]
-        ):
+        if refusals:
+            return refusals
+
+        if serving := [host.name for host in disasters.list_serving_hosts(context.cluster, context.facts)]:
             what = "its ZooKeeper is part of a quorum, so it still reaches one of the others"
             return [Problem("host-not-lost", tuple(serving), what, "mesosctl status shows the ensemble")]
-        return refusals
+        return []
 
 
 def _may_be_forwarded(host: Host) -> bool:
     """Whether SSH may connect to another address than the one at which the other hosts reach this host."""
-    return bool(host.ssh.address or (host.place and host.place.kind in (AddressKind.FOUND, AddressKind.GIVEN)))
+    if host.ssh.address:
+        return True
+    # `place` says how the host's address was determined. These two kinds are not derived from the name that SSH uses.
+    return bool(host.place and host.place.kind in (AddressKind.FOUND, AddressKind.GIVEN))
 
 
 def _build_port_probe(cluster: Cluster, lost: Sequence[Host]) -> str:
@@ -335,7 +340,8 @@ def _make_client_steps() -> list[Step]:
 
     These steps also rewrite the services' files, because some of their settings name the lost hosts.
     """
-    return [services.make_starting_step(step.stage) for step in services.make_start_steps()[1:]]
+    _start_zookeeper, *later_steps = services.make_start_steps()
+    return [services.make_starting_step(step.stage) for step in later_steps]
 
 
 def _resources_for_prepare(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -351,16 +357,16 @@ def _resources_for_prepare(cluster: Cluster, host: Host, facts: Facts) -> list[R
     ]
 
 
-def _make_install_steps(after: ClusterReader) -> list[Step]:
+def _make_install_steps(new_context: ClusterReader) -> list[Step]:
     """Return a step that installs packages on the hosts that take over a role of the lost ones, if there are any.
 
     The other hosts are left out, because a recovery must not upgrade them.
     """
     hosts_with_new_role: set[str] = set()
-    for member in after.cluster.hosts:
-        if member.name not in after.facts:
+    for member in new_context.cluster.hosts:
+        if member.name not in new_context.facts:
             continue
-        enabled = after.facts[member.name].enabled
+        enabled = new_context.facts[member.name].enabled
         if any(component.service not in enabled for component in components.list_components(member)):
             hosts_with_new_role.add(member.name)
 
@@ -394,9 +400,9 @@ def _resources_to_start_newest(plan: Rebuild, cluster: Cluster, host: Host, fact
     """
     if host.name != plan.newest:
         return []
-    answers = f"{zookeeper_service.build_srvr_command(cluster)} | grep -q ."
+    is_answering = f"{zookeeper_service.build_srvr_command(cluster)} | grep -q ."
     resources = zookeeper_service.resources(cluster, host, facts)
     return [
-        replace(resource, start=True, ready=answers) if isinstance(resource, Service) else resource
+        replace(resource, start=True, ready=is_answering) if isinstance(resource, Service) else resource
         for resource in resources
     ]

@@ -71,6 +71,8 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
 
     def __init__(self, *, pause: bool = False) -> None:
         self._pause = pause
+        # The safety checks to skip. This machine is known to lack the secrets, and with `pause` clients have time to
+        # get the new CA.
         self.accepts = [authority.CLUSTER_SECRETS, *([LOST_AUTHORITY] if pause else [])]
 
     def preconditions(self) -> Sequence[Precondition]:
@@ -78,16 +80,18 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
 
     def plan(self, context: ClusterReader) -> RecoveryPlan:
         """Find out how much of the vault this machine has, and read the rest from the hosts."""
-        cluster, trusted = context.cluster, {name: facts.identity.authorities for name, facts in context.facts.items()}
+        cluster = context.cluster
+        cas_by_host = {name: facts.identity.authorities for name, facts in context.facts.items()}
         unreachable = list(context.unreachable)
-        if not any(trusted.values()):
+        if not any(cas_by_host.values()):
             if unreachable:
                 raise _make_no_master_error(context)
             raise RefusedError("no host has certificates or passwords to recover", fix="run: mesosctl secure")
 
         # The stored vault is usable only if it matches the CAs that the hosts trust.
         stored = vault.read(ClusterState(cluster.state_dir))
-        usable = None if authority.check_machine_is_current(cluster, trusted) else stored
+        mismatch = authority.check_machine_is_current(cluster, cas_by_host)
+        usable = None if mismatch else stored
 
         # Without the CA's key no certificate can be issued, so a rotation to a new CA has to begin.
         if usable and not usable.newest.authority.key:
@@ -98,6 +102,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
 
         plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
         if not unreachable:
+            # Skip the safety checks against changing the credentials of frameworks and of ZooKeeper.
             rotating = context.accepting(secure.FRAMEWORKS, "zookeeper-login")
             plan = replace(plan, changes=[PlannedRun(rotating, workflow.steps_for(context.limit))])
         # If only an ordinary rotation is unfinished, nothing has to be read from the hosts.
@@ -177,6 +182,8 @@ def _parse_generations(
     `seeds` has an entry for each generation, from the master's `SEEDS` file, or is empty without that file.
     """
     credentials = json.loads(master["credentials"])["credentials"]
+
+    # If the inventory sets ZooKeeper's password itself, that password belongs to no generation, so generate one.
     logins = [master["zk"].removeprefix("zk://").rpartition("@")[0], *master["zk-logins"].split()]
     zookeeper_passwords = [login.partition(":")[2] for login in logins if login and has_made_login(cluster)]
     if not zookeeper_passwords:
@@ -191,17 +198,23 @@ def _parse_generations(
                 continue
             listed = [entry["secret"] for entry in credentials if entry["principal"] == principal]
             passwords[principal] = _pick_password(listed, index)
-        passwords |= {name: seeds[index][name] for name in (AGENT, SEED) if seeds}
-        seconds = datetime.fromisoformat(created_at).replace(tzinfo=UTC).timestamp()
+        if seeds:
+            passwords |= {name: seeds[index][name] for name in (AGENT, SEED)}
+
         generations.append(
-            Generation(seconds, Identity(certificate, ""), passwords, _pick_password(zookeeper_passwords, index))
+            Generation(
+                made=datetime.fromisoformat(created_at).replace(tzinfo=UTC).timestamp(),
+                authority=Identity(certificate, ""),
+                passwords=passwords,
+                zookeeper=_pick_password(zookeeper_passwords, index),
+            )
         )
     return tuple(generations)
 
 
 def _read_certificate(files: HostFiles, recovered: Vault) -> Certified | None:
     """Return a host's certificate and key, or None unless they match and one of the vault's CAs has issued them."""
-    pem = files["certificate.pem"] + files["key.pem"] or files[KEYSTORE]
+    pem = (files["certificate.pem"] + files["key.pem"]) or files[KEYSTORE]
     return certificates.adopt_certificate(held.parse_identity(pem), recovered.trusted)
 
 
