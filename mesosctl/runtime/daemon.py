@@ -166,8 +166,8 @@ class PrintableFormatter(logging.Formatter):
 
     def format(self, record: logging.LogRecord) -> str:
         text = super().format(record)
-        # A line of the HTTP access log is JSON, which hiding could break. Nor does such a line contain the URLs that
-        # the server itself was configured with.
+        # The logger "access" writes the audit lines. They are JSON, which hiding could break, and they contain none of
+        # the URLs that the server itself was configured with.
         if record.name != "access":
             text = without_url_credentials(text)
 
