@@ -33,7 +33,8 @@ _DAY_SECONDS = "86400"
 async def require_json(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse requests whose body is not JSON, or whose client does not accept JSON.
 
-    Requests from pages of other sites are refused earlier (`mesosctl.runtime.http.browsers`).
+    This applies to the versioned API and to `/logging`, but not to the event stream. It is not meant to stop requests
+    from pages of other sites, which are refused earlier (`mesosctl.runtime.http.browsers`).
     """
     if route_path(request).startswith((*_API, LOGGING)) and route_path(request) != EVENTS:
         if request.body_exists and not _has_json_body(request):

@@ -33,6 +33,8 @@ class DeploymentRoutes:
         ]
 
     async def list(self, request: web.Request) -> web.Response:
+        """Respond with all running deployments. `Later` is a lazy list, which is rendered while it is encoded."""
+
         def view() -> object:
             marathon = self._context.marathon
             return Later(partial(_render_deployment, marathon), marathon.deployments)
@@ -60,6 +62,7 @@ def _render_deployment(marathon: Marathon, progress: Progress) -> Json:
     """
     deployment = progress.deployment
     pod_ids = {action.app for step in deployment.steps for action in step.actions if action.pod}
+    # `progress.step` counts from 1, and is 0 before the first step.
     current_actions = deployment.steps[progress.step - 1].actions if progress.step else ()
 
     readiness_by_app: dict[str, list[Json]] = {}

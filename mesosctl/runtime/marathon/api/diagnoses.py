@@ -1,8 +1,8 @@
 """The handler of `/v2/diagnoses` in Marathon's REST API, which reports each app's and pod's status and its cause.
 
 `?status=failing&status=waiting` and `?id=` filter the list. `?troubled=true` selects all statuses that indicate a
-problem, including those that an older client does not know yet. It also adds lists of the apps and jobs that can make
-no progress until somebody acts.
+problem, including statuses that an older client does not know yet. With it, the response also lists what can make no
+progress until somebody acts: "held" apps, which a command such as a restore keeps stopped, and blocked jobs.
 """
 
 from __future__ import annotations

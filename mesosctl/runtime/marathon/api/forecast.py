@@ -3,6 +3,8 @@
 Marathon asks the Mesos master which resources are free right now, with the credentials of the client that requested the
 dry run. The results are only warnings: the real deployment depends on the offers that it gets, and by then other apps
 may have made room.
+
+A "spec" is the new definition of an app or a pod, and a `Finding` is one warning of the dry run.
 """
 
 from __future__ import annotations
@@ -122,7 +124,8 @@ def _check_room_beside_old_instances(
     if len(running) > minimum_serving or (len(running) > 1 and not states_strategy(spec)):
         return  # an old instance may stop first
 
-    # The old instances are present for now, but none of them will remain after the deployment.
+    # For the app's placement constraints, the old instances count as present now, but not as remaining after the
+    # deployment.
     placed = Placement(present=Counter(instance.agent for instance in running if instance.agent))
     room = RoomForApp(context.marathon.matcher, spec, offers.values(), placed, context.marathon.now)
 

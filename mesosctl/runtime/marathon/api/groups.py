@@ -1,7 +1,10 @@
 """The handlers of `/v2/groups` in Marathon's REST API, which read and change groups.
 
-A group contains apps, pods and other groups, so all of them form a tree below the root group `/`. Changes are checked
-and carried out by `admission.py`. When reading, the query parameter `embed` chooses what the JSON of a group includes.
+A group contains apps, pods and other groups, so all of them form a tree below the root group `/`. A handler describes a
+change as an `Edit`, which `TreeAdmission` checks and carries out.
+
+When reading, the query parameter `embed` chooses what the JSON of a group includes. A long list is a `Later`, which is
+rendered while the response is encoded. `context.archive` has the stored versions of groups.
 """
 
 from __future__ import annotations
@@ -53,6 +56,8 @@ class Groups:
 
     def routes(self) -> list[web.RouteDef]:
         group = {"GET": self.show, "POST": self.create, "PUT": self.replace, "DELETE": self.delete}
+        # Each pattern matches the rest of the path, and what it captures becomes the handler's arguments. An empty id
+        # is the root group. `first` is what the first capture is called in the route's name.
         return make_routes_below(
             PATH,
             [
@@ -110,6 +115,7 @@ class Groups:
         return make_deployment_response(request, deployment)
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
+        # Check the caller's rights first, so that a 404 reveals nothing about other users' groups.
         require_own(request, [id])
         self._get_group(id)  # raises a 404 error for an unknown group
         deployment, _ = await TreeAdmission(self._context, request).deploy(Edit("removal", id))
@@ -118,7 +124,7 @@ class Groups:
     def _resolve_group_id(self, raw: dict[str, Any], base: str) -> str:
         """Return the id of the group to create or change.
 
-        `base` is the id in the URL. If the body has an id too, that one is used, and it may be relative to `base`.
+        `base` is the id in the URL. An id in the body takes precedence, and may be relative to `base`.
         """
         name = raw.get("id")
         if name is None:

@@ -1,8 +1,9 @@
 """The handlers of `/v2/ingress`, from which the ingress hosts learn which routes to serve.
 
-The ingress is an HAProxy that sends outside traffic to apps, as their labels request. Marathon decides which app gets a
-host name or a port, so all ingress hosts agree, and they never see an app's definition. The response also lists the
-problems in the apps' labels. Each ingress host in turn posts what it really serves to `/v2/ingress/reports`.
+The ingress is an HAProxy that sends outside traffic to apps, as their labels request. A "route" is one published port
+of an app, with its host names and tasks. Marathon decides which app gets a host name or a port, so all ingress hosts
+agree, and they never see an app's definition. The response also lists the problems in the apps' labels. Each ingress
+host in turn posts what it really serves to `/v2/ingress/reports`.
 """
 
 from __future__ import annotations
@@ -25,17 +26,20 @@ from mesosctl.shared.marathon_model.answers.serving import IngressReport, route_
 from mesosctl.shared.marathon_model.ingress import pod_problems
 
 WAIT_SECONDS = 5.0
-"""The longest wait for a change. It is shorter than the timeout of a Marathon that forwards the request to the
-leader.
+"""The longest wait for a change.
+
+It is shorter than the timeout of a Marathon that forwards the request to the leader.
 """
 _RECHECK_SECONDS = 0.5
-"""How often the routes are recomputed without an event. Becoming ready causes none, yet a ready task must get traffic
-within a second.
+"""How often the routes are recomputed without an event.
+
+A task that becomes ready causes no event, yet it must get traffic within a second.
 """
 _PAUSE_SECONDS = 0.05
 _EVENTS = frozenset(
     {"instance_changed_event", "instance_health_changed_event", "health_status_changed_event", "deployment_info"}
 )
+"""The events after which the routes may have changed."""
 
 
 class IngressRoutes:
@@ -79,7 +83,7 @@ class IngressRoutes:
             await asyncio.sleep(pause)
 
     async def report(self, request: web.Request) -> web.Response:
-        """Receive an ingress host's report of what it serves. Unless it is an admin, it may only report for itself."""
+        """Receive an ingress host's report of what it serves. Only an admin may report for another host."""
         # A report comes every few seconds, so the audit log does not treat it as a change.
         describe(request, changes=False)
         try:
@@ -87,6 +91,7 @@ class IngressRoutes:
         except msgspec.ValidationError as error:
             raise ValidationError(Violation("/", str(error))) from None
 
+        # The user name of an ingress host is `ingress@HOST`.
         login = get_non_admin_login(request)
         if login and login.name.rpartition("@")[2] != report.host:
             raise ApiError(403, f"Login '{login.name}' may not report for {report.host}")
@@ -97,8 +102,9 @@ class IngressRoutes:
     def _build_routes_document(self, only: str | None = None) -> dict[str, Any]:
         """Return the JSON with the routes and label problems of all apps and pods, or of the one with the id `only`.
 
-        `digest` is a hash of the content. `blank` is true if Marathon has no state at all, in which case an ingress
-        host keeps its old routes. `attached` says whether an ingress is following this Marathon.
+        `revisions` identifies the version of each route, which the ingress hosts report back. `digest` is a hash of the
+        content. `blank` is true if Marathon has no state at all, in which case an ingress host keeps its old routes.
+        `attached` says whether an ingress is polling this Marathon.
         """
         marathon = self._context.marathon
         table = marathon.routes

@@ -31,7 +31,8 @@ _SCHEDULE = "/schedules(0)"
 class JobAdmission:
     """Checks the changes of jobs that one HTTP request asks for.
 
-    A check raises ModelError, or returns the job as it may be stored. No method waits or stores anything.
+    A check raises ModelError, or returns the job as it may be stored. No method is asynchronous, and none stores
+    anything.
     """
 
     def __init__(self, context: Context, request: web.Request) -> None:
@@ -40,7 +41,9 @@ class JobAdmission:
         self._rehearsed: dict[str, JobSpec] = {}
         """The jobs that a dry run would have stored so far, by id."""
         self._count: int | None = None
-        """The total number of jobs that would then exist. It is None until a dry run adds a job."""
+        """The total number of jobs that would exist after the dry run so far. It is None until the dry run adds a
+        job.
+        """
 
     def check_job(
         self, raw: object, presence: Presence, *, id: str | None = None, keeps_schedule: bool = False
@@ -96,8 +99,9 @@ class JobAdmission:
                 review.warnings.append(Finding(warning.code, job.id, warning.path, warning.message, warning.fix))
 
     def _find_current_job(self, id: str) -> JobSpec | None:
-        """Return the job with this id, or None. A job from earlier in the dry run takes precedence over the stored
-        one.
+        """Return the job with this id, or None.
+
+        A job from earlier in the dry run takes precedence over the stored job.
         """
         return self._rehearsed.get(id) or self._context.marathon.jobs.get(id)
 
@@ -108,8 +112,9 @@ class JobAdmission:
             raise ValidationError(*translate_app_violations(job, missing))
 
     def _check_limits(self, old: JobSpec | None, job: JobSpec) -> JobSpec:
-        """Return the job if it is within the limits, counting the jobs that a dry run has added. Raise ValidationError
-        if not.
+        """Return the job if it is within the limits, and raise ValidationError if not.
+
+        The limit on the number of jobs also counts the jobs that a dry run has added.
         """
         self._context.marathon.jobs.check(job)
         limits = self._context.setup.limits

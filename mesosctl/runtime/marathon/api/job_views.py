@@ -89,7 +89,10 @@ def render_run(runner: JobRunner, job_id: str, run: Run) -> RunStatus:
 
 
 def list_log_sources(state: JobState) -> dict[TaskPlace, bool]:
-    """Return where the logs of a job's tasks are, newest task first. Each place maps to whether the task has ended."""
+    """Return where the logs of a job's tasks are, newest task first.
+
+    A `TaskPlace` has the ids and the host that locate a task's logs. Each maps to whether the task has ended.
+    """
     tasks = (task for run in (*state.active, *state.finished) for task in run.tasks)
     sources = {}
     for task in sorted(tasks, key=lambda task: task.staged_at, reverse=True):
@@ -130,8 +133,9 @@ def _derive_run_state(run: Run) -> RunState:
 
 
 def _describe_run(runner: JobRunner, job_id: str, run: Run) -> str:
-    """Return the message that explains a run's state: how it ended or what it waits for. It is empty if all is
-    normal.
+    """Return the message that explains a run's state: how it ended or what it waits for.
+
+    The message is empty if the run's task is simply starting or running.
     """
     if run.finished_at is not None:
         return run.message

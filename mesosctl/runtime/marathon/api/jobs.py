@@ -36,8 +36,9 @@ _WITH_SCHEDULES = "/v0/scheduled-jobs"
 class Jobs:
     """The handlers for jobs, schedules and runs.
 
-    A handler reads the request's body before it looks up a job. There is then no `await` between its checks and its
-    change, so no other request can come in between.
+    `JobAdmission` checks a change, and the `JobRunner` holds the jobs and starts their runs. A handler reads the
+    request's body before it looks up a job. There is then no `await` between the handler's checks and its change, so no
+    other request can come in between.
     """
 
     def __init__(self, context: Context) -> None:
@@ -190,8 +191,9 @@ class Jobs:
         return await self._respond_when_stored(request, render_schedules(self._runner, job)[0], status)
 
     async def _respond_when_stored(self, request: web.Request, view: object, status: int = 200) -> web.Response:
-        """Write the audit line, wait until the change is stored, and then respond with `view`."""
-        log_now(request)  # the change is made even if the client does not wait for the answer
+        """Write the audit log's line, wait until the change is stored, and then respond with `body` as JSON."""
+        # Log first, because the change is made even if the client does not wait for the answer.
+        log_now(request)
         await self._context.writer.flush()
         return make_json_response(request, view, status)
 

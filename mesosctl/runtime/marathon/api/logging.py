@@ -1,7 +1,7 @@
 """The handlers of `/logging` in Marathon's REST API, which show and change the level of each Python logger.
 
-They apply only to the Marathon process that receives the request, which is not forwarded to the leader. Levels have the
-names that the original Marathon uses.
+These requests are not forwarded to the leader, so they apply only to the Marathon process that receives them. Levels
+have the names that the original Marathon uses.
 """
 
 from __future__ import annotations

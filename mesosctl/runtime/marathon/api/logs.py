@@ -1,8 +1,9 @@
 """The handlers of `/v2/logs` in Marathon's REST API, which read the stdout and stderr of tasks.
 
-`?id=` selects an app, a pod or a job. A "source" is one of its running or recently ended tasks: `/v2/logs/sources`
-lists them, and `/v2/logs` reads a part of the output of one. The files are in the task's sandbox directory on its
-agent, from where `sandboxes.py` fetches them.
+`?id=` selects an app, a pod or a job. A "source" is one of its running or recently ended tasks. It is described by a
+`TaskPlace`, which has the ids and the host that locate the task's logs. `/v2/logs/sources` lists the sources, and
+`/v2/logs` reads a part of the output of one source. The files are in the task's sandbox directory on its agent, from
+where `sandboxes.py` fetches them.
 """
 
 from __future__ import annotations
@@ -101,6 +102,7 @@ class Logs:
 
 
 def _read_app_id(request: web.Request) -> str:
+    """Return the absolute id of the app, pod or job in `?id=`."""
     if not request.query.get("id"):
         raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
     return make_absolute(request.query["id"])

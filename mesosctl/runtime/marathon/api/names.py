@@ -2,8 +2,10 @@
 
 A VIP is a virtual address whose connections are balanced over an app's tasks. Every agent host runs a controller that
 serves these names and VIPs, and keeps up to date by long polling. It sends `?after=DIGEST`, where the digest identifies
-the state that it already has, and gets the apps that have changed since then. However many hosts are waiting, the table
-is computed and the response is encoded only once for each change.
+the state that it already has, and gets the apps that have changed since then.
+
+`NameTable` holds the names of all apps. However many hosts are waiting, it is computed and the response is encoded only
+once for each change. A "spec" is the definition of an app or a pod.
 """
 
 from __future__ import annotations
@@ -41,18 +43,20 @@ from mesosctl.shared.marathon_model.names import (
 )
 
 WAIT_SECONDS = 5.0
-"""The longest wait for a change. It is shorter than the timeout of a Marathon that forwards the request to the
-leader.
+"""The longest wait for a change.
+
+It is shorter than the timeout of a Marathon that forwards the request to the leader.
 """
 _RECHECK_SECONDS = 1.0
 """How often the table is recomputed during a deployment, because a task that becomes ready causes no event."""
 _PAUSE_SECONDS = 0.05
 _MOST_REMOVED = 10_000
-"""The number of removed apps that the table remembers before it starts a new epoch."""
+"""How many removed apps the table remembers before it starts afresh (with a new epoch, see `NameTable`)."""
 _EVENTS = frozenset(
     {"instance_changed_event", "instance_health_changed_event", "health_status_changed_event", "deployment_info"}
     | {"scheduler_registered_event", "scheduler_reregistered_event"}
 )
+"""The events after which the names may have changed."""
 _encode = msgspec.json.encode
 
 
@@ -127,7 +131,7 @@ class NameRoutes:
         self._changed = asyncio.Event()
         self._watching: asyncio.Task[None] | None = None
         self._lost: tuple[Group | None, dict[str, dict[str, str]]] = (None, {})
-        """A cache of the names that apps do not get because of conflicts, with the root group that it is valid for."""
+        """The root group at the last computation, and the names that each app then did not get because of conflicts."""
 
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/names", self.list)]
@@ -157,6 +161,7 @@ class NameRoutes:
     async def _keep_table_current(self) -> None:
         """Refresh the table after each relevant event, and periodically, while this Marathon leads and hosts poll."""
         context = self._context
+        # `core` is None unless this Marathon leads.
         while context.core and context.core.has_names:
             subscription = context.bus.subscribe(_EVENTS, light=True)
             try:
@@ -201,7 +206,7 @@ class NameRoutes:
 def _build_named_app(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str]) -> NamedApp:
     """Return the DNS names, tasks and VIPs of one app or pod, with the problems that keep any from being served.
 
-    `lost_to` has the names that it does not get because of a conflict, each with the app that gets the name.
+    `lost_to` maps each name that this app does not get, because of a conflict, to the app that gets the name.
     """
     staying = [
         instance for instance in marathon.instances(spec.id) if instance.task and not marathon.is_leaving(instance)

@@ -1,8 +1,8 @@
 """Decides which Docker apps get the mark `neverRoot`, which makes the agents keep their tasks from running as root.
 
 A container that runs as root and has a volume could be used to become root on the host. So when a user who is not an
-admin deploys such an app, `admission.py` marks it. The label `MESOSCTL_NEVER_ROOT` also asks for the mark. It is stored
-in the app's `versionInfo`, and `mesosctl.runtime.container_rights` describes what the agents do with it.
+admin deploys such an app, Marathon marks it. An app can also ask for the mark with the label `MESOSCTL_NEVER_ROOT`. The
+mark is stored in the app's `versionInfo`, and `mesosctl.runtime.container_rights` describes what the agents do with it.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from mesosctl.shared.marathon_model.own_labels import NEVER_ROOT
 def apply_never_root_marks(old: Group, new: Group, login: LoginEntry | None, users: TaskUsers) -> Group:
     """Return the new tree of groups, with the mark set or cleared on each app whose configuration changes.
 
-    `login` is the user who makes the change, or None for an admin.
+    `login` is the user who makes the change, or None for an admin. `users` has the default Unix users of tasks.
     """
     marked = []
     for before, after in find_touched_specs(old, new).values():
@@ -36,8 +36,8 @@ def apply_never_root_marks(old: Group, new: Group, login: LoginEntry | None, use
 def _needs_mark(before: RunSpec | None, after: App, login: LoginEntry | None, users: TaskUsers) -> bool:
     """Return whether an app must have the mark after it changes from `before` (None if it is new) to `after`.
 
-    An app with persistent volumes keeps the Unix user that it has been running as, whoever changes the app, until
-    somebody sets another `user`.
+    A "resident" app has persistent volumes, whose files belong to the Unix user that it has been running as. So it
+    keeps that user, whoever changes the app, until somebody sets another `user`.
     """
     if NEVER_ROOT in after.labels:
         return True
