@@ -113,19 +113,16 @@ def _is_json(content_type: str) -> bool:
 
 def _list_accepted_types(request: web.Request) -> list[str]:
     """Return the media types in the `Accept` header, in their order and without parameters."""
-    return [
-        part.split(";")[0].strip().lower() for part in ",".join(request.headers.getall(hdrs.ACCEPT, ["*/*"])).split(",")
-    ]
+    accept = ",".join(request.headers.getall(hdrs.ACCEPT, ["*/*"]))
+    return [part.split(";")[0].strip().lower() for part in accept.split(",")]
 
 
 def _accepts_our_formats(request: web.Request) -> bool:
     """Return whether the client accepts JSON, or accepts plain text and asks for a list of tasks."""
     has_text_form = request.method in ("GET", "HEAD") and request.path.rstrip("/").endswith(_TASKS)
     for media_type in _list_accepted_types(request):
-        if (
-            media_type in ("", "*/*", "application/*")
-            or _is_json(media_type)
-            or (has_text_form and media_type in (_PLAIN, "text/*"))
-        ):
+        if media_type in ("", "*/*", "application/*") or _is_json(media_type):
+            return True
+        if has_text_form and media_type in (_PLAIN, "text/*"):
             return True
     return False

@@ -46,6 +46,7 @@ class DeploymentRoutes:
 
         With `?force=true`, nothing is reverted, and the response is an empty 202.
         """
+        # `TreeAdmission` checks the caller's rights. The response waits until the change is stored.
         deployment = TreeAdmission(self._context, request).cancel(request.match_info["id"])
         await self._context.writer.flush()
         return make_deployment_response(request, deployment) if deployment else empty_response(202)

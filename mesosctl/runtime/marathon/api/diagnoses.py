@@ -33,7 +33,8 @@ class Diagnoses:
             raise ValidationError(Violation("/status", f"must be one of {', '.join(AppStatus)}"))
 
         marathon = self._context.marathon
-        ids = set(map(make_absolute, request.query.getall("id", ()))) or marathon.specs.keys()
+        requested_ids = set(map(make_absolute, request.query.getall("id", ())))
+        ids = requested_ids or marathon.specs.keys()  # `specs` has the definitions of all apps and pods, by id.
         diagnoses = [marathon.diagnose(marathon.specs[id]) for id in sorted(ids) if id in marathon.specs]
         matching = tuple(diagnosis for diagnosis in diagnoses if diagnosis.status in statuses)
         if not read_query_flag(request, "troubled"):

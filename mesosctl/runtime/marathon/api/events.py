@@ -50,11 +50,14 @@ class Events:
             if request.transport:
                 request.transport.abort()
 
+        # `core` is None unless this Marathon is the leader.
         if not light and self._context.core:
             # Encode all apps in advance, so that the first event with a full plan does not block the event loop.
             await self._bus.prepare(self._context.core.root)
+        # The bus calls `cut_off` if the client reads too slowly.
         subscription = self._bus.subscribe(kinds, light=light, cut_off=disconnect)
-        remote, login = request.remote or "", get_non_admin_login(request)
+        remote = request.remote or ""
+        non_admin = get_non_admin_login(request)
 
         try:
             await response.prepare(request)
@@ -70,9 +73,11 @@ class Events:
 
                     if event is None:
                         break
-                    data = await redact_json(event[1], login) if login else event[1]
+                    kind, data = event
+                    if non_admin:
+                        data = await redact_json(data, non_admin)
                     data = adapt_json_for_client(request, data)
-                    await response.write(b"event: %b\r\ndata: %b\r\n\r\n" % (event[0].encode(), data))
+                    await response.write(b"event: %b\r\ndata: %b\r\n\r\n" % (kind.encode(), data))
         finally:
             self._bus.unsubscribe(subscription)
             self._bus.publish_now("event_stream_detached", remoteAddress=remote)

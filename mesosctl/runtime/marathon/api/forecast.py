@@ -44,14 +44,19 @@ async def forecast_lack_of_room(context: Context, login: str | None, restarted: 
 
     `login` is the value of the client's `Authorization` header. If the master cannot be asked, there are no warnings.
     """
-    agents = await _fetch_agents(context.master, login) if context.master and restarted else ()
-    return await asyncio.to_thread(lambda: list(_check_apps(context, agents, restarted))) if agents else []
+    if not (context.master and restarted):
+        return []
+    agents = await _fetch_agents(context.master, login)
+    if not agents:
+        return []
+    return await asyncio.to_thread(lambda: list(_check_apps(context, agents, restarted)))
 
 
-async def _fetch_agents(master: LeadingMaster, login: str | None) -> Sequence[_Agent]:
+async def _fetch_agents(master: LeadingMaster, authorization: str | None) -> Sequence[_Agent]:
     """Ask the master for its agents. Return an empty sequence if the request fails."""
-    headers = {hdrs.ACCEPT: "application/json", **({hdrs.AUTHORIZATION: login} if login else {})}
-    url, ssl = master.url.with_path("/api/v1"), master.tls.context if master.tls else True
+    headers = {hdrs.ACCEPT: "application/json", **({hdrs.AUTHORIZATION: authorization} if authorization else {})}
+    url = master.url.with_path("/api/v1")
+    ssl = master.tls.context if master.tls else True  # True means aiohttp's default.
 
     try:
         async with (
@@ -105,11 +110,13 @@ def _check_reservations(
 
     A resident app has persistent volumes, so each instance must stay on the agent where it has its reservation.
     """
-    free = {agent_id: offer.pool for agent_id, offer in offers.items()}
+    free = {agent_id: offer.pool for agent_id, offer in offers.items()}  # the unreserved resources of each agent
     for instance in running:
+        # An instance's `site` is the agent and the reservation that hold its volumes.
         if (site := instance.site) and (offer := offers.get(site.agent.id)):
-            idle = offer.reserved.get(site.reservation.id, ())
+            idle = offer.reserved.get(site.reservation.id, ())  # reserved for the instance, but not in use
             fit = ReservationFit(instance, spec, idle, free[site.agent.id], context.setup.role, Random(0))
+            # What this instance would take is no longer free for the next one on the same agent.
             free[site.agent.id] = fit.free
             if fit.is_short:
                 obstacle = make_no_room_obstacle(site.agent.host, fit.shortages, fit.missing_ports)
@@ -121,8 +128,10 @@ def _check_room_beside_old_instances(
 ) -> Iterator[Finding]:
     """Yield a warning if the new instances fit only after an old one has stopped, and none may stop first."""
     minimum_serving, _ = compute_upgrade_limits(DesiredState(spec, spec.instances))
-    if len(running) > minimum_serving or (len(running) > 1 and not states_strategy(spec)):
-        return  # an old instance may stop first
+    # Unless the definition explicitly sets an upgrade strategy, an old instance may also stop if another one serves.
+    may_stop_old_first = len(running) > minimum_serving or (len(running) > 1 and not states_strategy(spec))
+    if may_stop_old_first:
+        return
 
     # For the app's placement constraints, the old instances count as present now, but not as remaining after the
     # deployment.

@@ -55,16 +55,16 @@ class Groups:
         self._context = context
 
     def routes(self) -> list[web.RouteDef]:
-        group = {"GET": self.show, "POST": self.create, "PUT": self.replace, "DELETE": self.delete}
+        group_handlers = {"GET": self.show, "POST": self.create, "PUT": self.replace, "DELETE": self.delete}
         # Each pattern matches the rest of the path, and what it captures becomes the handler's arguments. An empty id
         # is the root group. `first` is what the first capture is called in the route's name.
         return make_routes_below(
             PATH,
             [
-                ("(.*)/apps", {**group, "GET": self.apps}),
+                ("(.*)/apps", {**group_handlers, "GET": self.apps}),
                 ("(.*)/versions", {"GET": self.versions}),
                 ("(.*)/versions/([^/]+)", {"GET": self.version}),
-                ("(/.*)", group),
+                ("(/.*)", group_handlers),
             ],
             first="group",
         )
@@ -101,15 +101,17 @@ class Groups:
         raw = await self._read_group_definition(request)
         edit = Edit("group", self._resolve_group_id(raw, id), raw, Presence.NEW)
         deployment, _ = await TreeAdmission(self._context, request).deploy(edit)
-        return make_deployment_response(request, deployment, 201, f"{PATH}{edit.id}")
+        return make_deployment_response(request, deployment, status=201, location=f"{PATH}{edit.id}")
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
         """Create or update a group. With `?dryRun=true`, only respond with the steps that its deployment would have."""
         raw = await self._read_group_definition(request)
-        admission, edit = TreeAdmission(self._context, request), Edit("group", self._resolve_group_id(raw, id), raw)
+        admission = TreeAdmission(self._context, request)
+        edit = Edit("group", self._resolve_group_id(raw, id), raw)
         if read_query_flag(request, "dryRun"):
-            describe(request, changes=False)
-            return make_json_response(request, {"steps": render_steps((await admission.plan(edit)).steps)})
+            describe(request, changes=False)  # A dry run is no change for the audit log.
+            planned = await admission.plan(edit)
+            return make_json_response(request, {"steps": render_steps(planned.steps)})
 
         deployment, _ = await admission.deploy(edit)
         return make_deployment_response(request, deployment)

@@ -8,6 +8,7 @@ N events.
 from __future__ import annotations
 
 import heapq
+from collections.abc import Iterator
 from typing import Any
 
 from aiohttp import web
@@ -41,14 +42,14 @@ class HistoryRoutes:
         if not ids and id not in marathon.specs and find_group(marathon.root, id) is None:
             raise make_unknown_app_error(id)
 
-        # `position` keeps the order of events with the same time.
-        events = (
-            (event.at, position, app_id, event)
-            for app_id in ids
-            for history in (marathon.history.get_history(app_id),)
-            for position, event in enumerate((*history.changes[-limit:], *history.incidents))
-        )
-        newest = heapq.nlargest(limit, events)
+        def iter_events() -> Iterator[tuple[float, int, str, HistoryEvent]]:
+            """Yield tuples that sort by time. `position` keeps the order of an app's events with the same time."""
+            for app_id in ids:
+                history = marathon.history.get_history(app_id)
+                for position, event in enumerate((*history.changes[-limit:], *history.incidents)):
+                    yield event.at, position, app_id, event
+
+        newest = heapq.nlargest(limit, iter_events())
         return make_json_response(
             request, {"events": [_render_event(app_id, event) for _, _, app_id, event in reversed(newest)]}
         )

@@ -56,12 +56,11 @@ class IngressRoutes:
         waits up to `WAIT_SECONDS` for a change, and responds with only the digest if there is none. Such a request also
         tells Marathon that the cluster has an ingress. Only admins and ingress hosts can poll in this way.
         """
-        login, after = get_non_admin_login(request), request.query.get("after")
+        login = get_non_admin_login(request)  # None for an admin
+        after = request.query.get("after")
         if after is None or (login and login.kind != "ingress"):
-            return make_json_response(
-                request,
-                self._build_routes_document(make_absolute(request.query["id"]) if "id" in request.query else None),
-            )
+            only_id = make_absolute(request.query["id"]) if "id" in request.query else None
+            return make_json_response(request, self._build_routes_document(only_id))
 
         self._context.marathon.note_ingress()
         bus, deadline = self._context.bus, time.monotonic() + WAIT_SECONDS
@@ -70,8 +69,10 @@ class IngressRoutes:
             try:
                 began = time.monotonic()
                 document = self._build_routes_document()
-                if document["digest"] != after or began >= deadline:
-                    return make_json_response(request, document if document["digest"] != after else {"digest": after})
+                if document["digest"] != after:
+                    return make_json_response(request, document)
+                if began >= deadline:
+                    return make_json_response(request, {"digest": after})
 
                 # A large cluster has many events, so pause in proportion to the time that building the response took.
                 pause = max(_PAUSE_SECONDS, 4 * (time.monotonic() - began))
@@ -116,10 +117,12 @@ class IngressRoutes:
             if isinstance(spec, Pod):
                 problems[id] = pod_problems(spec)
                 continue
-            owned = table.apps[id]
-            problems[id] = owned.problems
-            for requested in owned.exposure.routes:
-                route, revisions[route_key(id, requested.index)] = table.make_live_route(owned, requested)
+            app_routes = table.apps[id]
+            problems[id] = app_routes.problems
+            # Each route that the app's labels request gets its tasks, and loses the names that belong to other apps.
+            for requested in app_routes.exposure.routes:
+                route, revision = table.make_live_route(app_routes, requested)
+                revisions[route_key(id, requested.index)] = revision
                 routes.append(route)
 
         content = {

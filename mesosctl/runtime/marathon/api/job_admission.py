@@ -59,7 +59,7 @@ class JobAdmission:
         if old is None and presence is Presence.EXISTING:
             raise RefusedEdit(404, Code.NOT_FOUND, f"Job '{job_id}' does not exist")
         if job_id:
-            require_own(self._request, [job_path(job_id)])
+            require_own(self._request, [job_path(job_id)])  # The caller must be allowed to change this id.
 
         job = admit_job(raw, self._context.setup, old)
         job = replace(job, schedules=tuple(_normalize_schedule(schedule, _SCHEDULE) for schedule in job.schedules))
@@ -68,9 +68,10 @@ class JobAdmission:
         if old and keeps_schedule:
             job = replace(job, schedules=old.schedules)
 
+        # `make_job_app` describes the job's task as an app, which leaves out the schedule.
         if old is None or presence is Presence.NEW or make_job_app(old) != make_job_app(job):
-            # The task is only checked if it is new or has changed, so a task that an admin defined may get another
-            # schedule.
+            # The task is only checked if it is new or has changed. So another user may change the schedule of a
+            # privileged task that an admin has defined.
             self._check_task(old, job)
         if old and presence is Presence.NEW:
             raise RefusedEdit(409, Code.ID_TAKEN, f"Job '{job.id}' already exists")
@@ -117,19 +118,16 @@ class JobAdmission:
         The limit on the number of jobs also counts the jobs that a dry run has added.
         """
         self._context.marathon.jobs.check(job)
-        limits = self._context.setup.limits
-        if (
-            old is None
-            and self._count
-            and (violations := check_room_for_one_more(field_table.TOTAL_JOBS, self._count, limits))
-        ):
-            raise ValidationError(*violations)
+        if old is None and self._count:
+            limits = self._context.setup.limits
+            if violations := check_room_for_one_more(field_table.TOTAL_JOBS, self._count, limits):
+                raise ValidationError(*violations)
         return job
 
 
 def read_schedule(raw: object) -> JobSchedule:
     """Parse and validate the JSON of a schedule. Raise ModelError if it is invalid."""
-    return _normalize_schedule(admit_schedule(raw), "")
+    return _normalize_schedule(admit_schedule(raw), path="")
 
 
 def _normalize_schedule(written: JobSchedule, path: str) -> JobSchedule:

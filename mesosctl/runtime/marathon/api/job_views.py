@@ -112,7 +112,7 @@ def add_metrics(runner: JobRunner, exposition: Exposition) -> None:
     """Add each job's counts of runs, the outcome of its last run, and the time of its last success to the metrics."""
     for id in sorted(runner.jobs):
         state = runner.state(id)
-        last_failed = bool(state.finished) and not state.finished[0].succeeded
+        last_failed = bool(state.finished) and not state.finished[0].succeeded  # The newest comes first.
         for name, value, kind, help_text in (
             ("runs.succeeded", state.success_count, "counter", "Runs that succeeded"),
             ("runs.failed", state.failure_count, "counter", "Runs that failed or were stopped"),

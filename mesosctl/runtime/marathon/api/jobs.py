@@ -78,7 +78,7 @@ class Jobs:
 
     async def create(self, request: web.Request) -> web.Response:
         job = JobAdmission(self._context, request).check_job(await read_json_body(request), Presence.NEW)
-        return await self._save_job(request, job, 201)
+        return await self._save_job(request, job, status=201)
 
     async def update(self, request: web.Request) -> web.Response:
         """Replace a job's definition.
@@ -90,10 +90,11 @@ class Jobs:
         has_schedules = isinstance(raw, dict) and raw.get("schedules") is not None
         keeps_schedule = not has_schedules and not request.path.startswith(_WITH_SCHEDULES)
 
-        admission, id = JobAdmission(self._context, request), request.match_info["job"]
-        return await self._save_job(
-            request, admission.check_job(raw, Presence.EXISTING, id=id, keeps_schedule=keeps_schedule), 200
+        id = request.match_info["job"]
+        job = JobAdmission(self._context, request).check_job(
+            raw, Presence.EXISTING, id=id, keeps_schedule=keeps_schedule
         )
+        return await self._save_job(request, job, status=200)
 
     async def delete(self, request: web.Request) -> web.Response:
         """Delete a job. If it has active runs, this requires `?stopCurrentJobRuns=true`."""
@@ -136,7 +137,8 @@ class Jobs:
         """Respond with one active run. With `?embed=history`, finished runs are found too."""
         id = self._get_job(request).id
         state = self._runner.state(id)
-        run = _require_run(request, (*state.active, *(state.finished if "history" in _read_embeds(request) else ())))
+        finished_runs = state.finished if "history" in _read_embeds(request) else ()
+        run = _require_run(request, (*state.active, *finished_runs))
         return make_json_response(request, render_run(self._runner, id, run))
 
     async def start(self, request: web.Request) -> web.Response:
@@ -152,8 +154,9 @@ class Jobs:
         return await self._respond_when_stored(request, render_run(self._runner, id, run), 201)
 
     async def stop(self, request: web.Request) -> web.Response:
-        id, login = self._get_job(request).id, get_caller_name(request)
-        self._runner.stop(id, _require_run(request, self._runner.state(id).active), f"stopped by {login or 'request'}")
+        id = self._get_job(request).id
+        run = _require_run(request, self._runner.state(id).active)
+        self._runner.stop(id, run, f"stopped by {get_caller_name(request) or 'request'}")
         return await self._respond_when_stored(request, {})
 
     async def queue(self, request: web.Request) -> web.Response:
@@ -190,12 +193,12 @@ class Jobs:
         self._runner.put(job)
         return await self._respond_when_stored(request, render_schedules(self._runner, job)[0], status)
 
-    async def _respond_when_stored(self, request: web.Request, view: object, status: int = 200) -> web.Response:
+    async def _respond_when_stored(self, request: web.Request, body: object, status: int = 200) -> web.Response:
         """Write the audit log's line, wait until the change is stored, and then respond with `body` as JSON."""
         # Log first, because the change is made even if the client does not wait for the answer.
         log_now(request)
         await self._context.writer.flush()
-        return make_json_response(request, view, status)
+        return make_json_response(request, body, status)
 
 
 def require_job(runner: JobRunner, id: str) -> JobSpec:

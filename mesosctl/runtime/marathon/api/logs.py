@@ -46,7 +46,7 @@ class Logs:
     async def sources(self, request: web.Request) -> web.Response:
         sources = _list_sources(self._context.marathon, _read_app_id(request))
         return make_json_response(
-            request, {"sources": [_render_source(place, ended) for place, ended in sources.items()]}
+            request, {"sources": [_render_source(source, ended) for source, ended in sources.items()]}
         )
 
     async def read(self, request: web.Request) -> web.Response:
@@ -56,49 +56,62 @@ class Logs:
         tail, `?executor=false` leaves out the lines that the Mesos executor wrote. A client follows the log by asking
         again from the response's `nextOffset`.
         """
-        context, file_name = self._context, request.query.get("file", FILES[0])
+        context = self._context
+        file_name = request.query.get("file", FILES[0])
         if file_name not in FILES:
             raise ValidationError(Violation("/file", f"must be one of {', '.join(FILES)}"))
-        offset, tail_lines = read_query_number(request, "offset", 0), read_query_number(request, "tail", -1)
-        length = min(read_query_number(request, "length", _DEFAULT_BYTES if tail_lines < 0 else MAX_BYTES), MAX_BYTES)
-        if tail_lines >= 0 and "offset" in request.query:
+
+        offset = read_query_number(request, "offset", default=0)
+        tail_lines = read_query_number(request, "tail", default=-1)
+        wants_tail = tail_lines >= 0
+        default_length = MAX_BYTES if wants_tail else _DEFAULT_BYTES
+        length = min(read_query_number(request, "length", default_length), MAX_BYTES)
+        if wants_tail and "offset" in request.query:
             raise ValidationError(Violation("/tail", "cannot be combined with offset"))
         with_executor = read_query_flag(request, "executor", default=True)
-        if tail_lines < 0 and not with_executor:
+        if not wants_tail and not with_executor:
             raise ValidationError(Violation("/executor", "can be false only with tail"))
 
-        place, ended = _select_source(context.marathon, request)
-        if context.master is None or context.archive.framework_id is None:
+        source, ended = _select_source(context.marathon, request)
+        framework_id = context.archive.framework_id  # from Marathon's stored state; part of the sandbox's path
+        if context.master is None or framework_id is None:
             raise ApiError(503, "Marathon is not connected to a master, through which it reads logs")
-        login = request.headers.get(hdrs.AUTHORIZATION)
+        authorization = request.headers.get(hdrs.AUTHORIZATION)
 
+        # This project's master passes the request on to the agent. With Apache Mesos, the agent must be asked directly.
         async with open_file(
-            context.master, login, context.archive.framework_id, place, file_name, asks_agent=context.flags.apache_mesos
+            context.master, authorization, framework_id, source, file_name, asks_agent=context.flags.apache_mesos
         ) as file:
             if file is None and ended:
-                raise ApiError(404, f"The sandbox of {place.task_id} is no longer available on {place.host}")
+                raise ApiError(404, f"The sandbox of {source.task_id} is no longer available on {source.host}")
             if file is None:  # the task is still staging
                 offset, size, data = 0, 0, b""
-            elif tail_lines >= 0:
+            elif wants_tail:
+                # If the executor's lines will be removed, read further back, so that enough of the task's own remain.
                 lines_to_read = tail_lines if with_executor else max(tail_lines, SEARCHED_LINES)
-                size, data = file.size, await _read_tail(file, lines_to_read, length)
+                size = file.size
+                data = await _read_tail(file, lines_to_read, length)
                 offset = size - len(data)
             else:
-                size, offset = file.size, min(offset, file.size)
+                size = file.size
+                offset = min(offset, size)
                 data = await file.read(offset, min(offset + length, size))
 
-        # If the data end in the middle of a UTF-8 character, that character is left for the next request.
-        text, decoded_bytes = codecs.utf_8_decode(data, "replace", ended and offset + len(data) == size)
+        # If the data end in the middle of a UTF-8 character, that character is left for the next request, unless
+        # nothing more can follow.
+        is_final = ended and offset + len(data) == size
+        text, decoded_bytes = codecs.utf_8_decode(data, "replace", is_final)
         if not with_executor:
             text = _keep_last_task_lines(text, tail_lines)
-        position = {
+
+        excerpt = {
             "file": file_name,
             "offset": offset,
             "nextOffset": offset + decoded_bytes,
             "size": size,
             "data": text,
         }
-        return make_json_response(request, _render_source(place, ended) | position)
+        return make_json_response(request, _render_source(source, ended) | excerpt)
 
 
 def _read_app_id(request: web.Request) -> str:
@@ -114,24 +127,26 @@ def _list_sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
     The current tasks come first, followed by the ended ones, newest first.
     """
     if app_id.startswith(_JOB):
-        return list_log_sources(marathon.jobs.state(require_job(marathon.jobs, app_id.removeprefix(_JOB)).id))
+        job = require_job(marathon.jobs, app_id.removeprefix(_JOB))
+        return list_log_sources(marathon.jobs.state(job.id))
     if app_id not in marathon.specs and app_id not in marathon.history.ids():
         raise make_unknown_app_error(app_id)
 
     instances, history = marathon.instances(app_id), marathon.history.get_history(app_id)
     sources = {
-        place: task.condition.terminal
+        source: task.condition.terminal
         for instance in instances
-        for place, task in zip(list_task_places(instance), instance.tasks, strict=False)
+        for source, task in zip(list_task_places(instance), instance.tasks, strict=False)
     }
 
     def iter_ended_tasks() -> Iterator[TaskPlace]:
+        """Yield the tasks that ended last, those of recorded failures, and the last task of each crash loop."""
         yield from history.ended
         yield from (event.task for event in history.incidents if event.task)
         yield from (series.task for series in map(marathon.crashes.get_series, instances) if series)
 
-    for place in sorted(iter_ended_tasks(), key=lambda place: place.staged_at, reverse=True):
-        sources.setdefault(place, True)
+    for source in sorted(iter_ended_tasks(), key=lambda source: source.staged_at, reverse=True):
+        sources.setdefault(source, True)
     return sources
 
 
@@ -140,10 +155,12 @@ def _select_source(marathon: Marathon, request: web.Request) -> tuple[TaskPlace,
 
     `?instance=` may also be the id of a task. Raise a 404 error if nothing matches.
     """
-    app_id, instance, container = _read_app_id(request), request.query.get("instance"), request.query.get("container")
-    for place, ended in _list_sources(marathon, app_id).items():
-        if instance in (None, place.instance, place.task_id) and container in (None, place.container):
-            return place, ended
+    app_id = _read_app_id(request)
+    instance = request.query.get("instance")
+    container = request.query.get("container")
+    for source, ended in _list_sources(marathon, app_id).items():
+        if instance in (None, source.instance, source.task_id) and container in (None, source.container):
+            return source, ended
 
     selection = f" '{instance}'" if instance else ""
     if container:
@@ -151,8 +168,8 @@ def _select_source(marathon: Marathon, request: web.Request) -> tuple[TaskPlace,
     raise ApiError(404, f"'{app_id}' has no running or recently ended instance{selection}")
 
 
-def _render_source(place: TaskPlace, ended: bool) -> dict[str, Any]:
-    return {**msgspec.to_builtins(place), "ended": ended}
+def _render_source(source: TaskPlace, ended: bool) -> dict[str, Any]:
+    return {**msgspec.to_builtins(source), "ended": ended}
 
 
 def _keep_last_task_lines(text: str, count: int) -> str:
@@ -164,12 +181,20 @@ def _keep_last_task_lines(text: str, count: int) -> str:
 async def _read_tail(file: SandboxFile, lines: int, max_bytes: int) -> bytes:
     """Return the last lines of a file, but no more than `max_bytes`."""
     earliest = max(0, file.size - max_bytes)
-    start, step, data = file.size, _LINE_BYTES * lines, b""
+    start = file.size
+    step = _LINE_BYTES * lines
+    data = b""
 
-    # Read backwards from the end, in growing steps, until there are enough lines.
+    # Read backwards from the end, in growing steps, until there are enough lines. A newline in the last byte is not
+    # counted, because it begins no further line.
     while lines and start > earliest and data.count(b"\n", 0, -1) < lines:
-        start, end, step = max(earliest, start - step), start, step * 4
+        end = start
+        start = max(earliest, end - step)
+        step *= 4
         data = await file.read(start, end) + data
 
-    parts = data[:-1].rsplit(b"\n", lines)
-    return data[len(parts[0]) + 1 :] if len(parts) > lines else data
+    # The last read may have gone further back than needed, so cut off what comes before the wanted lines.
+    surplus, *wanted_lines = data[:-1].rsplit(b"\n", lines)
+    if len(wanted_lines) < lines:
+        return data
+    return data[len(surplus) + 1 :]

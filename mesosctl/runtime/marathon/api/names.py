@@ -90,13 +90,20 @@ class NameTable:
             self._epoch, self._apps = secrets.token_hex(8), {}
             self._header = msgspec.structs.replace(header, digest="differs")
 
-        known = self._apps
-        changed = [id for id in known.keys() | apps.keys() if id not in known or known[id][1] != apps.get(id)]
+        changed: list[str] = []
+        for id in self._apps.keys() | apps.keys():
+            if id in self._apps:
+                _, known_names = self._apps[id]
+                if known_names == apps.get(id):
+                    continue
+            changed.append(id)
         if not changed and header == self._header:
             return False
 
-        self._serial, self._header, self._answers = self._serial + 1, header, {}
-        known |= {id: (self._serial, apps.get(id)) for id in changed}
+        self._serial += 1
+        self._header = header
+        self._answers = {}
+        self._apps |= {id: (self._serial, apps.get(id)) for id in changed}
         return True
 
     def encode_changes_since(self, digest: str) -> bytes:
@@ -106,18 +113,22 @@ class NameTable:
         is marked `complete`.
         """
         epoch, _, number = digest.partition(".")
+        # The limit on the digits keeps `int` cheap, and the serial number -1 stands for a client that has nothing.
         is_known = epoch == self._epoch and number.isascii() and number.isdigit() and len(number) < 19
         serial = int(number) if is_known and int(number) <= self._serial else -1
 
         if serial not in self._answers:
+            # Bound the cache. Usually all clients have the same few serial numbers.
             if len(self._answers) > 16:
                 self._answers.clear()
-            apps = {
-                id: msgspec.Raw(_encode(app))
-                for id, (changed_at, app) in self._apps.items()
-                if changed_at > serial and (app is not None or serial >= 0)
-            }
-            document = msgspec.structs.replace(self._header, digest=self.digest, apps=apps, complete=serial < 0)
+
+            is_complete = serial < 0
+            apps: dict[str, msgspec.Raw] = {}
+            for id, (changed_serial, app) in self._apps.items():
+                # A complete response need not mention the removed apps.
+                if changed_serial > serial and not (is_complete and app is None):
+                    apps[id] = msgspec.Raw(_encode(app))
+            document = msgspec.structs.replace(self._header, digest=self.digest, apps=apps, complete=is_complete)
             self._answers[serial] = _encode(document)
         return self._answers[serial]
 
@@ -142,11 +153,14 @@ class NameRoutes:
         With `?after=DIGEST`, respond with the changes since that digest instead, after waiting up to `WAIT_SECONDS` for
         one. Only admins and the hosts' controllers can poll in this way.
         """
-        marathon, login, after = self._context.marathon, get_non_admin_login(request), request.query.get("after")
+        marathon = self._context.marathon
+        login = get_non_admin_login(request)  # None for an admin
+        after = request.query.get("after")
         if after is None or (login and login.kind != "names"):
             only = make_absolute(request.query["id"]) if "id" in request.query else None
             return make_json_response(request, {"apps": self.compute_app_names(only), "attached": marathon.has_names})
 
+        # Tell Marathon that hosts are serving its names. `has_names` reports this.
         marathon.note_names()
         if self._watching is None or self._watching.done():
             self._refresh_table()
@@ -179,12 +193,13 @@ class NameRoutes:
     def _refresh_table(self) -> None:
         """Recompute the table, and wake up the waiting requests if it has changed."""
         context = self._context
-        master_url, (host, _, port) = context.master and context.master.url, context.leadership.own.rpartition(":")
+        master_url = context.master and context.master.url
+        host, _, port = context.leadership.own.rpartition(":")  # this Marathon's own address
         header = NamesAnswer(
-            "",
-            {},
+            digest="",
+            apps={},
             complete=True,
-            blank=context.marathon.root == Group(),
+            blank=context.marathon.root == Group(),  # whether Marathon has no state at all
             master=(master_url.host, master_url.port) if master_url and master_url.host and master_url.port else None,
             marathon=(host.strip("[]"), int(port)) if int(port) else None,
         )
@@ -196,11 +211,13 @@ class NameRoutes:
     def compute_app_names(self, only: str | None = None) -> dict[str, NamedApp]:
         """Return the DNS names, tasks and VIPs of each app and pod, or only of the one with the id `only`."""
         marathon = self._context.marathon
-        if self._lost[0] is not marathon.root:
-            self._lost = (marathon.root, find_lost_names(marathon.specs.values()))
+        cached_root, lost_names = self._lost
+        if cached_root is not marathon.root:
+            lost_names = find_lost_names(marathon.specs.values())
+            self._lost = (marathon.root, lost_names)
 
         specs = (spec for spec in marathon.specs.values() if only in (None, spec.id))
-        return {spec.id: _build_named_app(marathon, spec, self._lost[1].get(spec.id, {})) for spec in specs}
+        return {spec.id: _build_named_app(marathon, spec, lost_names.get(spec.id, {})) for spec in specs}
 
 
 def _build_named_app(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str]) -> NamedApp:
@@ -215,21 +232,21 @@ def _build_named_app(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str])
     labels, problems = vip_labels(spec)
     vips = {
         (vip.name, vip.port): VipRoute(
-            vip.name,
-            vip.port,
-            _has_health_check(spec, vip.port_index),
-            spec.instances,
-            tuple(_find_upstreams(marathon, staying, vip.name, vip.port)),
+            name=vip.name,
+            port=vip.port,
+            checked=_has_health_check(spec, vip.port_index),
+            instances=spec.instances,
+            upstreams=tuple(_find_upstreams(marathon, staying, vip.name, vip.port)),
         )
         for vip in labels
         if f"{vip.name}.{VIP_DOMAIN}" not in lost_to
     }
 
     return NamedApp(
-        tuple(name for name in names_of(spec) if f"{name}.{DOMAIN}" not in lost_to),
-        tuple(map(_build_named_task, marathon.instances_in_dns(spec.id))),
-        tuple(vips.values()),
-        (*problems, *(f"{name} is not served: it belongs to {holder}" for name, holder in lost_to.items())),
+        names=tuple(name for name in names_of(spec) if f"{name}.{DOMAIN}" not in lost_to),
+        tasks=tuple(map(_build_named_task, marathon.instances_in_dns(spec.id))),
+        vips=tuple(vips.values()),
+        problems=(*problems, *(f"{name} is not served: it belongs to {holder}" for name, holder in lost_to.items())),
     )
 
 
@@ -253,15 +270,14 @@ def _list_host_ports(instance: Instance) -> list[int | None]:
 def _build_named_task(instance: Instance) -> NamedTask:
     """Return the name, address and host ports with which an instance appears in DNS."""
     assert instance.agent
-    ports = tuple(
-        TaskPort(number, protocol, make_dns_label(port.name or "") or None)
-        for port, number in zip(ports_of(instance.app), _list_host_ports(instance), strict=False)
-        for protocol in ("tcp", "udp")
-        if number and protocol in port.protocol
-    )
-    return NamedTask(
-        task_name(instance.app_id, instance.task_id, instance.agent.id), _get_agent_address(instance), ports
-    )
+    ports: list[TaskPort] = []
+    for port, host_port in zip(ports_of(instance.app), _list_host_ports(instance), strict=False):
+        for protocol in ("tcp", "udp"):
+            if host_port and protocol in port.protocol:
+                ports.append(TaskPort(host_port, protocol, name=make_dns_label(port.name or "") or None))
+
+    name = task_name(instance.app_id, instance.task_id, instance.agent.id)
+    return NamedTask(name, _get_agent_address(instance), tuple(ports))
 
 
 def _find_upstreams(marathon: Marathon, instances: list[Instance], name: str, port: int) -> Iterator[Upstream]:
@@ -271,8 +287,12 @@ def _find_upstreams(marathon: Marathon, instances: list[Instance], name: str, po
     of the app's ports.
     """
     for instance in instances:
-        for vip in vip_labels(instance.app)[0]:
-            if (vip.name, vip.port) != (name, port) or not (address := _find_port_address(instance, vip.port_index)):
+        vips, _problems = vip_labels(instance.app)
+        for vip in vips:
+            if (vip.name, vip.port) != (name, port):
+                continue
+            address = _find_port_address(instance, vip.port_index)
+            if not address:
                 continue
             if state := marathon.upstream_state(instance):
                 yield Upstream(instance.task_id, *address, state)
@@ -283,11 +303,11 @@ def _find_port_address(instance: Instance, index: int) -> tuple[str, int] | None
 
     That is the agent's address and the host port. Without a host port, it is the container's own address and port.
     """
-    if host_port := next(iter(_list_host_ports(instance)[index:]), None):
+    host_ports = _list_host_ports(instance)
+    if index < len(host_ports) and (host_port := host_ports[index]):
         return _get_agent_address(instance), host_port
+
     container_port = getattr(ports_of(instance.app)[index], "containerPort", None)
-    return (
-        (instance.task.addresses[0], container_port)
-        if instance.task and instance.task.addresses and container_port
-        else None
-    )
+    if instance.task and instance.task.addresses and container_port:
+        return instance.task.addresses[0], container_port
+    return None

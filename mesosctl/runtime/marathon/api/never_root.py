@@ -27,6 +27,7 @@ def apply_never_root_marks(old: Group, new: Group, login: LoginEntry | None, use
     marked = []
     for before, after in find_touched_specs(old, new).values():
         if isinstance(after, App) and not (before and same_config(before, after)):
+            # Only a Docker app without the host's network and without fetched files can get the mark.
             is_never_root = can_be_kept_from_root(after) and _needs_mark(before, after, login, users)
             if is_never_root != after.is_never_root:
                 marked.append(_with_mark(after, is_never_root=is_never_root))
@@ -42,18 +43,20 @@ def _needs_mark(before: RunSpec | None, after: App, login: LoginEntry | None, us
     if NEVER_ROOT in after.labels:
         return True
 
+    # While `user` stays the same, the mark stays on a resident app, and on an app that got it through the label.
     was_marked = isinstance(before, App) and before.is_never_root and before.user == after.user
     if before and was_marked and (before.resident or NEVER_ROOT in before.labels):
         return True
 
-    # An admin's change adds no mark. It keeps one that the definition has, unless it changes the user.
+    # An admin's change adds no mark. It keeps a mark that the new definition has, unless it changes the user.
     if login is None:
         return after.is_never_root and before is not None and before.user == after.user
 
+    # An unmarked resident app without a `user` was defined by an admin, and its data may need root.
     if before is not None and before.resident and before.user is None and after.user is None:
-        return False  # This is an admin's app with data, which may need root.
+        return False
 
-    # Mark the app only if that makes a difference to the privileges that it would give this user.
+    # Mark the app only if the mark matters: if it changes which of the app's privileges are forbidden to this user.
     unmarked, marked = _with_mark(after, is_never_root=False), _with_mark(after, is_never_root=True)
     return find_forbidden_privileges(login, unmarked, users) != find_forbidden_privileges(login, marked, users)
 
