@@ -1,7 +1,8 @@
 """Declares the keys of the inventory's section `ingress`.
 
 The ingress is the HAProxy that routes outside requests to Marathon's apps, by host name or by service port. Each field
-is one key, with its default, its type and the description that operators see (see `mesosctl.settings.fields`).
+is one key, declared as `setting(default, type, description)`. Operators see the description. A required key has no
+default, and is declared with `inventory_key` instead.
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ def _parse_range(text: str) -> tuple[int, int]:
 
 
 def _check_ports(text: str) -> str:
+    """Return the text of a port or range unchanged. Raise `Wrong`, which is reported to the user, if it is invalid."""
     first, last = _parse_range(text)
     if not 1 <= first <= last <= 65535:
         raise Wrong
@@ -122,5 +124,8 @@ class Ingress:
         return [_parse_range(text) for text in self.service_ports]
 
     def has_https(self, cluster: DeclaredCluster) -> bool:
-        """Whether the ingress serves HTTPS, which it does if it has any source of certificates."""
+        """Whether the ingress serves HTTPS, which it does if it has any source of certificates.
+
+        In a secured cluster, the cluster's own CA is such a source.
+        """
         return bool(cluster.secure or self.certificates or self.acme)

@@ -1,7 +1,8 @@
 """Declares the keys of the inventory's section `monitoring`: Prometheus, the node exporter and Alertmanager.
 
-Each field is one key, with its default, its type and the description that operators see (see
-`mesosctl.settings.fields`).
+Each field is one key, declared as `setting(default, type, description)`. Operators see the description. A required key
+has no default, and is declared with `inventory_key` instead. A parse function raises `Wrong(message, suggestion)` for
+an invalid value.
 """
 
 from __future__ import annotations
@@ -39,7 +40,11 @@ class WebhookKind(CopiedSecretKind):
     note = expected
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        """Return the webhook as a `Secret`. A plain-text URL gets a warning only if it seems to contain a token."""
+        """Return the webhook as a `Secret`.
+
+        The base class warns about every secret that is written in plain text. A URL gets that warning only if it seems
+        to contain a token.
+        """
         if isinstance(node, nodes.Scalar) and _URL.fullmatch(node.text) and not _TOKEN.search(node.text):
             # Hide the line in messages anyway, because `_TOKEN` does not recognise short tokens.
             reader.hide(node.mark)

@@ -4,8 +4,9 @@ Each operator may log in to a personal account, where mesosctl keeps a marked *b
 revoked key must be removed from all these blocks. This module never adds a key to a block, and never changes lines
 outside of one.
 
-It only builds shell commands, with a `check` that succeeds if nothing is left to do. The shell functions that do the
-work are in `accounts.sh`.
+It only builds shell commands. The shell functions that do the work are in `accounts.sh`. `each_file FUNCTION` calls a
+function for each authorized_keys file, and `name_file` prints `still in FILE` if that file's block has one of the keys.
+The variants with `local` skip files on network file systems.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 
 REVOKED_KEYS = "revoked keys in all accounts"
+"""The name of the resource that deletes revoked keys."""
 _ENCODED_KEY = re.compile(r"(?<!\S)AAAA[A-Za-z0-9+/=]+(?!\S)")
 _NO_LINE = "^#$"
 """A pattern that matches no line with a key."""
@@ -42,8 +44,9 @@ def build_revoked_key_removal(cluster: Cluster, *, is_thorough: bool) -> list[Co
 def build_cluster_key_removal(cluster: Cluster) -> Command:
     """Return the resource with which `mesosctl reset` deletes all of this cluster's keys from the local accounts.
 
-    The deletion is its `revert` command. The keys are recognised by the cluster's name in their comment, because a
-    block does not say which cluster it belongs to.
+    The resource is only reverted, never applied. Its `check` succeeds while some of the keys remain, and its `revert`
+    deletes them. The keys are recognised by the cluster's name in their comment, because a block does not say which
+    cluster it belongs to.
     """
     name = cluster.name.replace(".", "[.]")
     functions = _build_program_for_pattern(f" mesosctl-{name}( |$)", is_thorough=True)
@@ -59,8 +62,9 @@ def build_cluster_key_removal(cluster: Cluster) -> Command:
 def build_program(keys: str, *, is_thorough: bool) -> str:
     """Return the shell functions of `accounts.sh`, set up to look for the public keys in `keys`, one on each line.
 
-    They always search the local accounts, and the accounts that appear in the host's log of mesosctl's changes. With
-    `is_thorough` they also search all accounts of a directory service, which is too slow for every `plan`.
+    The functions always search the local accounts, and the accounts that appear in the host's log of mesosctl's
+    changes. With `is_thorough` they also search all accounts of a directory service such as LDAP, which is too slow for
+    every `mesosctl plan`.
     """
     encoded = sorted({key.replace("+", "[+]") for key in _ENCODED_KEY.findall(keys)})
     pattern = f"[[:blank:]]({'|'.join(encoded)})([[:space:]]|$)" if encoded else _NO_LINE

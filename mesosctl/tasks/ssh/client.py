@@ -1,11 +1,12 @@
 """Configures OpenSSH's client on the masters, so that root can log in to the cluster's other hosts ("nodes").
 
-Mesos' start scripts log in with the *nodes' key*, and use a configuration file of their own. That file and root's
-~/.ssh/config do not affect each other.
+Mesos' start scripts log in with the *nodes' key*, which every node accepts for root. The scripts use a configuration
+file of their own. That file and root's ~/.ssh/config do not affect each other.
 
-For a plain `ssh NODE`, a block in the system-wide configuration sets the node's port, and also the nodes' key unless
-that is restricted to the start scripts. OpenSSH reads the system-wide file after root's own, so root's settings win,
-and it does not warn about keys there that do not exist. The format is described in ssh_config(5).
+For a plain `ssh NODE`, a block in the system-wide configuration sets the node's port. The block also sets the nodes'
+key, unless that key is restricted to the start scripts. OpenSSH reads the system-wide file after root's own, so root's
+settings win. It also does not warn if a key in the system-wide file does not exist. The format is described in
+ssh_config(5).
 """
 
 from __future__ import annotations
@@ -75,7 +76,8 @@ def node_key_path(facts: Facts) -> str:
 def list_peer_names(host: Host) -> list[str]:
     """Return the names and addresses by which the other hosts may refer to a host.
 
-    The host's name is left out if it would lead them to another machine, such as a gateway.
+    The host's name is left out if it would lead them to another machine. That happens if the name is a public address
+    or a gateway that only mesosctl uses for SSH.
     """
     if is_in_dns(host):
         return list(host.aliases)
@@ -88,6 +90,7 @@ def _is_named_after_gateway(host: Host) -> bool:
     """Whether the host's name is really that of another machine, which forwards a port to this host's sshd."""
     if host.ssh.address:
         return host.ssh.address.startswith(f"{host.name}:")
+    # The host is named after what one types after `ssh` (its `entry`), but the port differs from that of its own sshd.
     return host.name == host.entry and host.ssh.port not in (USUAL_PORT, host.sshd_port)
 
 

@@ -5,8 +5,8 @@ which every host accepts for root. Only the masters have its private half, becau
 host keys from the inventory are written to the system's known hosts, so that nothing has to be trusted on first use.
 
 The functions return *resources*, which describe the desired files, and marked blocks of lines within files. `client.py`
-has the masters' client configuration. This follows the chapter "SSH" of docs/install-guide.md, and sshd(8) describes
-the formats of both files.
+has the masters' client configuration. This follows the chapter "SSH" of docs/install-guide.md. sshd(8) describes the
+formats of authorized_keys and known_hosts.
 """
 
 from __future__ import annotations
@@ -44,7 +44,8 @@ def build_own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
 
     has_only_revoked_node_key = bool(cluster.keys.node_public) and not _format_node_key_lines(cluster)
     if cluster.keys.leaves_node_key or has_only_revoked_node_key:
-        # This control machine does not have the current nodes' key, so the host's copies of it are left unchanged.
+        # This machine does not have the current nodes' key: it could not get the key from any master
+        # (`leaves_node_key`), or has only a revoked one. So the host's copies of the key are left unchanged.
         client_config = client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
         return [*folders, *operator_access, known_hosts, *client_config]
 
@@ -72,7 +73,7 @@ def build_operator_key_cleanup(cluster: Cluster, host: Host, facts: Facts) -> li
 
 
 def list_revoked_keys(cluster: Cluster) -> str:
-    """Return the keys that this or any other control machine has revoked or replaced, one on each line."""
+    """Return the keys that mesosctl has revoked or replaced, on this machine or any other, one on each line."""
     recorded = cluster.record.revoked_keys if cluster.record else ()
     return "\n".join(dict.fromkeys((*cluster.keys.replaced.splitlines(), *recorded)))
 
@@ -86,18 +87,20 @@ def _build_ssh_folder(user: User) -> Directory:
 
 
 def _build_operator_access(cluster: Cluster, facts: Facts, login: User) -> list[Resource]:
-    """Return the resources that authorize all operators' keys for the account `login`."""
+    """Return the resources that authorize all operators' keys for an account."""
     keys = cluster.keys
 
-    # The host's present keys stay, so that one operator's run does not lock out another.
+    # The host's present keys stay, so that one operator's run does not lock out another. `colleagues` are the keys that
+    # the cluster's servers accept, which a new host should get too.
     present = (*facts.ssh.operator_keys.get(login.name, ()), *keys.colleagues)
     lines = merge_operator_keys(present, keys.operator_public, keys.replaced)
     return _build_authorized_keys_block(login, facts, name="operator", lines=lines)
 
 
 def merge_operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
-    """Return the lines of authorized_keys in `present` and `own`, without duplicates and without the keys in
-    `replaced`.
+    """Return the lines of authorized_keys in `present` and `own`, which is this operator's key.
+
+    Duplicates and the keys in `replaced` are left out.
     """
     lines_by_key: dict[str, str] = {}
     for line in (*present, *own.strip().splitlines()):
@@ -172,7 +175,8 @@ def _build_command_filter(cluster: Cluster) -> str:
         f"{daemon} --stop mesos-agent",
     )
 
-    patterns = "|".join(map(environment_file, allowed))  # in double quotes, because the script will be in single ones
+    # `environment_file` quotes with double quotes. They are needed because the whole script will be in single quotes.
+    patterns = "|".join(map(environment_file, allowed))
     return (
         f"case $SSH_ORIGINAL_COMMAND in {patterns}) exec $SSH_ORIGINAL_COMMAND;; esac; "
         "echo This key can only start and stop Mesos, because of hardening.restrict_node_key >&2; exit 1"

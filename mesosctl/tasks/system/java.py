@@ -19,6 +19,10 @@ FEDORA_WITHOUT_JAVA_21 = 45
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the desired state of a host that needs Java: the package is installed.
+
+    `may_go_early` lets it join an earlier transaction of the package manager, which saves time.
+    """
     package = cluster.java.package if cluster.java.package != "auto" else choose_default_package(facts)
     if not is_needed(cluster, host, facts) or package == "none" or not facts.package_manager:
         return []

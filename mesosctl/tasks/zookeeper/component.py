@@ -39,6 +39,7 @@ from mesosctl.tasks.zookeeper.package import HOME
 from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
 
 NO_SESSION = "no-session"
+"""The id of the problem that a server opens no client sessions."""
 
 
 @frozen(kw_only=True)
@@ -68,12 +69,13 @@ class EnsembleVerdict(StrEnum):
     """One leader and a majority, but members are missing."""
     NO_QUORUM = "no quorum"
     UNKNOWN = "unknown"
-    """The members that did not respond may form a quorum, with or without the others."""
+    """Whether there is a quorum depends on the members that did not respond."""
     SPLIT = "more than one leader"
     """The members disagree about the ensemble: their configurations differ."""
 
 
 LEVELS = {EnsembleVerdict.HEALTHY: "good", EnsembleVerdict.NO_QUORUM: "bad", EnsembleVerdict.SPLIT: "bad"}
+"""How `status` highlights each verdict. Any other verdict is shown as a warning."""
 
 
 @frozen(kw_only=True)
@@ -97,7 +99,10 @@ class Ensemble:
         return self.verdict is EnsembleVerdict.HEALTHY
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the ensemble's line in the summary of `status`: its leader, followers, and how many may still fail."""
+        """Return the ensemble's line in the summary of `status`: its leader, followers, and how many may still fail.
+
+        `unasked`, the hosts that did not respond, is not used here.
+        """
         details = []
         if self.leaders:
             followers = describe_followers(len(self.followers), self.members - len(self.leaders), "follower")
@@ -112,7 +117,11 @@ class Ensemble:
 
 
 def build_status_script(cluster: Cluster, host: Host) -> str:
-    """Return the shell script that reports the local server's reply to `srvr`, and whether it refuses sessions."""
+    """Return the shell script that reports the local server's reply to `srvr`, and whether it refuses sessions.
+
+    The script prints lines of the form `$n KEY VALUE`, as the surrounding script's function `tell` does.
+    """
+    # The file in `dirty` exists while the server waits for a restart. It may then not use TLS yet.
     refuses = service.build_session_refusal_test(cluster, "_srvr", tls_unless=f"{STATE_DIR}/dirty/zookeeper")
     return f"""\
 _srvr=$({service.build_srvr_command(cluster)} | tr -d '\\r')
@@ -166,8 +175,8 @@ def judge_ensemble(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | 
         verdict = EnsembleVerdict.DEGRADED if election.missing else EnsembleVerdict.HEALTHY
     else:
         unreachable = sum(status.failure is not None for status in statuses.values())
-        # The unreachable servers might have a quorum. But a running server would have joined it, if it could reach
-        # them.
+        # The unreachable servers might have a quorum. But a server that is running would have joined that quorum,
+        # unless it cannot reach them either.
         is_election_failing = any(_is_service_active(statuses[name]) for name in election.missing) and not serving
         may_have_quorum = unreachable > 0 and serving + unreachable >= needed and not is_election_failing
         verdict = EnsembleVerdict.UNKNOWN if may_have_quorum else EnsembleVerdict.NO_QUORUM
@@ -216,6 +225,7 @@ COMPONENT = Component(
     memory_mb=lambda cluster: cluster.zookeeper.heap + cluster.zookeeper.heap // 4,
     log=service.log_file,
     address=lambda cluster, host: endpoint(host.address, cluster.zookeeper.client_port),
+    # What anyone who can connect may do, for a security warning.
     open_to_all=lambda cluster, host: "" if cluster.zookeeper.credentials else "change any app, and which master leads",
     leftovers=_list_leftovers,
     probe=Probe(

@@ -1,15 +1,16 @@
 """Configures a ZooKeeper server: its user, folders, zoo.cfg, myid, log rotation and service files.
 
 This is the second half of the chapter "Zookeeper" in docs/install-guide.md. The functions return *resources*, which
-describe the desired files and directories. A server's *place* is its data directories, client port and client address
-(see `place.py`).
+describe the desired files and directories. A server's *place* is its data directories, client port and client address.
+If the inventory changes the place or the user, the server *moves* during its turn in a rolling restart (see
+`place.py`).
 
 The ids in `server.N` and `myid` come from the inventory, never from the order of hosts. Dynamic reconfiguration is off,
 so that ZooKeeper does not rewrite zoo.cfg. For the format and the defaults, see "Configuration Parameters" in the
 ZooKeeper Administrator's Guide 3.8.
 
 A setting of zoo.cfg that has its own key in the inventory is a line of `templates/etc/zookeeper/conf/zoo.cfg.j2`, and
-gets its value in `_render_zoo_cfg`. The others come from `DEFAULTS` or from `zookeeper.settings`.
+gets its value in `_render_zoo_cfg`. The other settings come from `DEFAULTS` or from `zookeeper.settings`.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ DEFAULTS = {
 
 
 class ProcessSettings(NamedTuple):
-    """Settings of the server's process, for the launcher, the unit and the script."""
+    """Settings of the server's process, for the templates of the launcher, the systemd unit and the init script."""
 
     cluster: str
     user: str
@@ -87,7 +88,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _build_zoo_cfg_files(cluster: Cluster, facts: Facts, place_before_move: Mapping[str, str] | None) -> list[Resource]:
-    """Return zoo.cfg. If the server has to move, it keeps the current place, and zoo.cfg.next has the new one."""
+    """Return zoo.cfg. If the server has to move, zoo.cfg keeps the current place, and zoo.cfg.next has the new one."""
     declared = _render_zoo_cfg(cluster, place.get_declared_place(cluster))
     current = _render_zoo_cfg(cluster, place_before_move) if place_before_move else declared
     files: list[Resource] = [File(path=ZOO_CFG, content=current, notify=(SERVICE,), reread_by=("mesos-metrics",))]
@@ -142,7 +143,7 @@ def _build_myid_file(host: Host, server_place: Mapping[str, str]) -> File:
 
 
 def _build_directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Directory]:
-    """Return the server's data and log directories, each with its owner and the entries that ZooKeeper writes there."""
+    """Return the server's data and log directories, each with its owner and patterns for ZooKeeper's files in it."""
     zookeeper = cluster.zookeeper
     data_paths = (zookeeper.data_dir, zookeeper.data_log_dir)
     paths_in_use = (facts.zookeeper.data_dir, facts.zookeeper.log_dir, zookeeper.log_dir)

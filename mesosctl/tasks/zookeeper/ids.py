@@ -5,7 +5,8 @@ So the servers record all ids that were ever assigned (see `mesosctl.tasks.ident
 *retired*.
 
 An inventory may declare each `zookeeper_id` itself. If it only lists hosts by role (`has_lists`), the ids are worked
-out here from what the hosts report.
+out here from what the hosts report (their `facts`). `cluster.origins.learned` holds such values that are not in the
+inventory. `learned.apply_to` gives them to the hosts, and an unused id to each new server.
 """
 
 from __future__ import annotations
@@ -84,8 +85,8 @@ def _read_own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Cla
 def _list_aliases(cluster: Cluster, host: Host, facts: Facts) -> set[str]:
     """Return every name and address by which the ensemble may know a server, including its former addresses.
 
-    A former address does not count if another host of the inventory has it, because this host is then a clone of that
-    one.
+    A former address does not count if another host of the inventory has it, because the server is then a clone of that
+    other host.
     """
     previous = identity.own_addresses(facts) - {own for other in cluster.hosts for own in (other.address, other.entry)}
     return {*host.aliases, *previous}

@@ -25,10 +25,13 @@ class MemberChange:
     """One step of the plan: a server joins the ensemble, or servers leave it."""
 
     before: Cluster
-    """The cluster with its members before the change, as far as the inventory has them."""
+    """The cluster with its members before the change. Members that the inventory no longer lists are missing."""
     after: Cluster
     host: str
-    """Name of the host whose server joins or leaves, or the server's address if the inventory no longer has it."""
+    """The name of the host whose server joins or leaves. Several are separated by commas.
+
+    A host that the inventory no longer lists is given by its address.
+    """
     joins: bool
 
     def __str__(self) -> str:
@@ -98,6 +101,7 @@ def _find_current_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> lis
         elif peers and (host_facts.zookeeper.serves or host.has(Role.ZOOKEEPER)):
             present.append({number: peer.address for number, peer in peers.items()})
 
+    # A previous ensemble is only a set of ids. Take the addresses from any ensemble that has all of these ids.
     for numbers in find_previous_ensembles(cluster, facts):
         if larger := next((ensemble for ensemble in present if numbers <= ensemble.keys()), None):
             present.append({number: larger[number] for number in numbers})
@@ -123,9 +127,9 @@ def with_members(cluster: Cluster, members: Mapping[int, str]) -> Cluster:
 def majorities_meet(old: set[int], new: set[int]) -> bool:
     """Whether every majority of the old servers shares a server with every majority of the new ones.
 
-    A majority can avoid the servers that are in both ensembles only as far as its own ensemble has other servers. That
-    gives the fewest common servers in an old and in a new majority. The two must overlap if these numbers add up to
-    more than there are common servers.
+    Call the servers that are in both ensembles *common*. Even if a majority includes all other servers of its ensemble,
+    it needs a certain number of common ones: `fewest_old` or `fewest_new`. If these two numbers add up to more than
+    there are common servers, the two majorities must share one.
     """
     common = len(old & new)
     fewest_old = len(old) // 2 + 1 - (len(old) - common)
@@ -176,9 +180,10 @@ def find_configured_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> l
 
 
 def get_server_data(cluster: Cluster, facts: Facts) -> DataDirectory:
-    """Return the facts about the directory with a server's data: the log directory if it has commits, else `dataDir`.
+    """Return the facts about the directory with a server's data.
 
-    On a host without a server, these are the directories that the inventory declares.
+    This is the directory of the transaction log if that has `commits` (data that clients wrote), and otherwise
+    `dataDir`. On a host without a server, the directories that the inventory declares are used.
     """
     server = facts.zookeeper
     data = server.get_directory(server.data_dir or cluster.zookeeper.data_dir)
@@ -195,9 +200,9 @@ def is_set_up(cluster: Cluster, facts: Facts) -> bool:
 def find_emptied_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]]:
     """Return the hosts whose ZooKeeper has run before but has no data now, grouped by data directory.
 
-    A directory without commits, such as one with only `myid`, may belong to a server whose first start failed. It
-    counts as emptied only if an agent has registered, which proves that ZooKeeper had data. It does not count while the
-    server is serving, because the data is then in its memory.
+    A directory without commits, such as one with only `myid`, may belong to a server whose first start failed. Such a
+    directory counts as emptied only if a Mesos agent has registered, which proves that ZooKeeper had data. It does not
+    count while the server is serving, because the data is then in the server's memory.
     """
     was_used = any(agent_facts.mesos.agent and agent_facts.mesos.agent.started for agent_facts in facts.values())
     hosts_by_directory: dict[str, list[str]] = {}

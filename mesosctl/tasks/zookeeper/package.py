@@ -22,8 +22,9 @@ TITLE = "ZooKeeper software"
 
 HOME = "/opt/zookeeper"
 RELEASE_HOOK = f"{CONF}/zookeeper-env.sh"
-"""A file that mesosctl writes for a release's own scripts. They source zookeeper-env.sh in their `conf` folder
-first.
+"""A file that mesosctl writes for the scripts in a release tarball.
+
+Those scripts begin by sourcing zookeeper-env.sh in the release's `conf` folder, which is a link to this file.
 """
 PACKAGE = "libzookeeper-java"
 TLS_JARS = ("netty-codec", "netty-resolver", "netty-transport-native-unix-common")
@@ -46,8 +47,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def _link_release_hook() -> Command:
     """Return the resource that makes the release's own zkServer.sh read `RELEASE_HOOK`, by means of a symbolic link.
 
-    The link does not count as an edit of the unpacked files, and is removed with them. If the release has its own file
-    of that name, that file is kept.
+    mesosctl notices edits of unpacked files, but a link does not count as one. It is removed with those files. If the
+    release has its own file of that name, that file is kept.
     """
     link = f"{HOME}/conf/zookeeper-env.sh"
     return Command(
@@ -90,9 +91,8 @@ def build_class_path(cluster: Cluster, facts: Facts) -> str:
 def list_jars(cluster: Cluster, facts: Facts, *, with_tls: bool) -> list[str]:
     """Return the entries of a class path for ZooKeeper's server or client.
 
-    The manifest of Debian's jar lists its dependencies, but some must be added. One is a logging back end: Debian 12
-    has log4j, and later releases have logback. The others are the parts of Netty that TLS needs, and for ZooKeeper 3.4
-    the logging API.
+    The manifest of Debian's jar lists most of its dependencies. These must be added: a logging back end (log4j in
+    Debian 12, logback in later releases), the logging API for ZooKeeper 3.4, and the parts of Netty that TLS needs.
     """
     if choose_tarball(cluster, facts):
         return [f"{HOME}/lib/*", f"{HOME}/*"]

@@ -76,7 +76,7 @@ def get_data_owner(facts: Facts) -> str:
 def build_move_command(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
     """Return the command that moves a host's server while it is stopped, or that finishes an interrupted move.
 
-    Returns None if there is nothing to do.
+    Returns None if there is nothing to do. `zk_moved` and `zk_move` are functions of `move.sh`.
     """
     server, zookeeper = facts.zookeeper, cluster.zookeeper
     current = find_place_before_move(cluster, facts)

@@ -1,9 +1,8 @@
-"""Installs the commands `zkServer.sh` and `zkCli.sh`, which the install guide and ZooKeeper's manual tell people to
-type.
+"""Installs the commands `zkServer.sh` and `zkCli.sh`, which ZooKeeper's manual and the install guide use.
 
-mesosctl writes its own versions. Debian's `libzookeeper-java` has neither script. Those of a release tarball are not on
-the PATH, and know nothing about the service or TLS. The server reads none of these files, so changing them restarts
-nothing.
+mesosctl writes its own versions. Debian's `libzookeeper-java` has neither script. The scripts in a release tarball are
+not on the PATH, and know nothing about the service or TLS. The server reads none of these files, so changing them
+restarts nothing.
 """
 
 from __future__ import annotations
@@ -42,6 +41,7 @@ def build_files(cluster: Cluster, host: Host, facts: Facts, *, zoo_cfg: str, lau
         address=bracket_ipv6(host.address),
         class_path=class_path,
     )
+    # The release tarball's own scripts source this file first.
     release_hook = render(
         package.RELEASE_HOOK,
         zoo_cfg=zoo_cfg,

@@ -70,8 +70,8 @@ def build_session_refusal_test(cluster: Cluster, variable: str, *, tls_unless: s
     """Return a shell command that succeeds if the local server has answered `srvr`, but does not open a session.
 
     `variable` is the name of the shell variable with that answer. The session is tried only if clients have written to
-    the ensemble, and with TLS if zoo.cfg has mesosctl's keystore. TLS is not used while the file `tls_unless` exists,
-    which means that the server may not have read its zoo.cfg yet.
+    the ensemble. It uses TLS if zoo.cfg has mesosctl's keystore, but not while the file `tls_unless` exists. The caller
+    passes a file whose existence means that the server may not have read its zoo.cfg yet.
     """
     detect_tls = f"tls=; ! grep -qs '^ssl.keyStore.location={KEYSTORE}$' {CONF}/zoo.cfg || tls=1"
     find_server = "; ".join((f"port={cluster.zookeeper.client_port}", *_FIND_ADDRESS, detect_tls))
@@ -84,8 +84,9 @@ def _build_ready_test(cluster: Cluster, host: Host) -> str:
     """Return a shell command that succeeds once the local server is in the quorum and opens sessions.
 
     An ensemble of two is special, because neither server works without the other. When a single server gets a second
-    one, the new server starts first. It cannot serve until the old one, which still serves alone, is restarted with the
-    new configuration. So it also counts as ready while it waits and the other one serves.
+    one, the new server starts first. It cannot serve until the old server, which still serves alone, is restarted with
+    the new configuration. So in an ensemble of two, a server also counts as ready while it waits for a quorum and the
+    other server serves.
     """
     refuses = build_session_refusal_test(cluster, "_srvr")
     ready = (

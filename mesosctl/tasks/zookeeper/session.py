@@ -22,6 +22,7 @@ No session is opened on such an ensemble, because the safety checks would mistak
 _SECONDS = 15
 _TIMEOUT_MS = 10_000
 _CLOSE_SESSION = -11
+"""ZooKeeper's opcode for closing a session."""
 
 
 def _build_send_command(body: bytes) -> str:
@@ -30,7 +31,9 @@ def _build_send_command(body: bytes) -> str:
     return "printf '" + "".join(f"\\{byte:o}" for byte in packet) + "' >&4"
 
 
+# ConnectRequest: protocol version, last zxid seen, timeout, session id, password (length and bytes), read-only.
 _CONNECT = _build_send_command(struct.pack(">iqiqi16s?", 0, 0, _TIMEOUT_MS, 0, 16, b"", False))
+# The header of a request: its id (xid) and its opcode.
 _CLOSE = _build_send_command(struct.pack(">ii", 1, _CLOSE_SESSION))
 _OPEN = (
     'if [ -n "$tls" ] && command -v openssl >/dev/null',
@@ -56,8 +59,9 @@ def build_session_test(locate_server: str) -> str:
 
 
 def build_in_use_test(variable: str) -> str:
-    """Return a shell command that succeeds if clients have created znodes, judging by the `srvr` reply in
-    `variable`.
+    """Return a shell command that succeeds if clients have created znodes.
+
+    It reads the number of znodes from the reply to `srvr` in the shell variable named `variable`.
     """
     count = f"_nodes=${{{variable}##*Node count: }}"
     return f'{{ {count}; [ "${{_nodes%%[!0-9]*}}" -gt {EMPTY_NODES} ] 2>/dev/null; }}'

@@ -1,8 +1,9 @@
 """Lets a newer ZooKeeper start on the data of a 3.4 server that never wrote a snapshot.
 
 Newer releases treat a transaction log without a snapshot as damaged (ZOOKEEPER-3056), which is correct unless 3.4 wrote
-it. So mesosctl puts a marker file next to such data while it sees 3.4 serving it. The script that starts the server
-sets `snapshot.trust.empty` only while the marker exists, and removes the marker once there is a snapshot.
+the log. So if mesosctl finds a 3.4 server running on such data, it puts a marker file next to the data. The script that
+starts the server sets `snapshot.trust.empty` only while the marker exists, and removes the marker once there is a
+snapshot.
 """
 
 from __future__ import annotations
