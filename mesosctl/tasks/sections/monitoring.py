@@ -53,6 +53,7 @@ class WebhookKind(CopiedSecretKind):
             webhook = super().read(node, path, reader)
 
         if isinstance(webhook, Secret) and webhook.value and not _is_url(webhook.value):
+            # `LITERAL` means that the inventory has the URL itself. `path[-1]` is then the name of its key.
             source = f"`{path[-1]}`" if webhook.reference == LITERAL else f"the value of {webhook.reference}"
             return reader.error(node.mark, f"{source} is not an http or https URL", expected=self.expected)
         return webhook

@@ -40,7 +40,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts, *, has_key: bool) -> l
     return [
         _build_scripts_config(cluster, facts, reaches_nodes=reaches_nodes),
         *_build_system_config(cluster, facts, reaches_nodes=reaches_nodes),
-        root_ssh_config.build_block_removal(facts),
+        root_ssh_config.build_block_removal(facts),  # earlier releases wrote a block into root's ~/.ssh/config
     ]
 
 

@@ -37,9 +37,9 @@ def build_own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
 
     They install the operators' keys, the nodes' key, the known hosts and the client's configuration.
     """
-    login = _get_login_user(host, facts)
-    folders = [_build_ssh_folder(user) for user in dict.fromkeys([root(facts), login])]
-    operator_access = _build_operator_access(cluster, facts, login)
+    login_user = _get_login_user(host, facts)
+    folders = [_build_ssh_folder(user) for user in dict.fromkeys([root(facts), login_user])]
+    operator_access = _build_operator_access(cluster, facts, login_user)
     known_hosts = Block(path=client.KNOWN_HOSTS, name="nodes", content=_render_known_hosts(cluster))
 
     has_only_revoked_node_key = bool(cluster.keys.node_public) and not _format_node_key_lines(cluster)
@@ -64,12 +64,12 @@ def build_operator_key_cleanup(cluster: Cluster, host: Host, facts: Facts) -> li
 
     No key is added. The list is empty if the account has no revoked key.
     """
-    login = _get_login_user(host, facts)
-    present = facts.ssh.operator_keys.get(login.name, ())
-    remaining = merge_operator_keys(present, "", cluster.keys.replaced)
-    if remaining == merge_operator_keys(present, "", ""):
+    login_user = _get_login_user(host, facts)
+    present = facts.ssh.operator_keys.get(login_user.name, ())
+    remaining = merge_operator_keys(present, own="", replaced=cluster.keys.replaced)
+    if remaining == merge_operator_keys(present, own="", replaced=""):
         return []
-    return _build_authorized_keys_block(login, facts, name="operator", lines=remaining)
+    return _build_authorized_keys_block(login_user, facts, name="operator", lines=remaining)
 
 
 def list_revoked_keys(cluster: Cluster) -> str:
@@ -86,15 +86,15 @@ def _build_ssh_folder(user: User) -> Directory:
     return Directory(path=f"{user.home}/.ssh", mode="0700", owner=user.name, group=user.group)
 
 
-def _build_operator_access(cluster: Cluster, facts: Facts, login: User) -> list[Resource]:
+def _build_operator_access(cluster: Cluster, facts: Facts, login_user: User) -> list[Resource]:
     """Return the resources that authorize all operators' keys for an account."""
     keys = cluster.keys
 
     # The host's present keys stay, so that one operator's run does not lock out another. `colleagues` are the keys that
     # the cluster's servers accept, which a new host should get too.
-    present = (*facts.ssh.operator_keys.get(login.name, ()), *keys.colleagues)
+    present = (*facts.ssh.operator_keys.get(login_user.name, ()), *keys.colleagues)
     lines = merge_operator_keys(present, keys.operator_public, keys.replaced)
-    return _build_authorized_keys_block(login, facts, name="operator", lines=lines)
+    return _build_authorized_keys_block(login_user, facts, name="operator", lines=lines)
 
 
 def merge_operator_keys(present: Iterable[str], own: str, replaced: str) -> str:

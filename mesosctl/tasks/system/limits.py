@@ -26,4 +26,4 @@ class LimitLines(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    return [File(path=PATH, content=render(PATH[1:], LimitLines(cluster.limits.nofile, cluster.limits.nproc)))]
+    return [File(path=PATH, content=render(PATH, LimitLines(cluster.limits.nofile, cluster.limits.nproc)))]

@@ -95,7 +95,7 @@ def _build_zoo_cfg_files(cluster: Cluster, facts: Facts, place_before_move: Mapp
 
     if place_before_move:
         files.append(File(path=NEXT_ZOO_CFG, content=declared, notify=(SERVICE,)))
-    elif NEXT_ZOO_CFG in facts.zookeeper.records:
+    elif NEXT_ZOO_CFG in facts.zookeeper.records:  # mesosctl has written the file earlier
         files.append(FileReverted(path=NEXT_ZOO_CFG))  # a move was prepared, but is no longer wanted
     return files
 
@@ -215,7 +215,7 @@ def _render_file(path: str, process: ProcessSettings, mode: str = "0644") -> Fil
 
 def _build_server_removal(facts: Facts) -> list[Resource]:
     """Return the resources that remove mesosctl's server from a host that is no longer a member. Its data is kept."""
-    if not facts.zookeeper.ours:
+    if not facts.zookeeper.ours:  # mesosctl has not written this host's zoo.cfg
         return []
 
     service_file = UNIT if facts.init == "systemd" else INIT_SCRIPT

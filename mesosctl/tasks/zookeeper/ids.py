@@ -47,7 +47,7 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
         for peers in find_configured_ensembles(cluster, facts)
         for number, peer in peers.items()
     ]
-    recorded = [claim for record in records for claim in record.servers if claim[0] not in retired]
+    recorded = [(number, address) for record in records for number, address in record.servers if number not in retired]
     used = retired | {number for number, _ in (*configured, *recorded)}
 
     # The inventory declares the ids itself, so only the retired ones need to be recorded.
@@ -59,6 +59,7 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     known = ZooKeeperIds(
         servers=_pick_first_claims(cluster, [*own_claims, *configured, *recorded]), retired=tuple(used)
     )
+    # `apply_to` gives each new server an id above all `retired` ones. That is why `known` lists all used ids there.
     members = learned.apply_to(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
     servers = {host.zookeeper_id or 0: host.address for host in members}
 
@@ -88,8 +89,10 @@ def _list_aliases(cluster: Cluster, host: Host, facts: Facts) -> set[str]:
     A former address does not count if another host of the inventory has it, because the server is then a clone of that
     other host.
     """
-    previous = identity.own_addresses(facts) - {own for other in cluster.hosts for own in (other.address, other.entry)}
-    return {*host.aliases, *previous}
+    former_addresses = identity.own_addresses(facts) - {
+        address for other in cluster.hosts for address in (other.address, other.entry)
+    }
+    return {*host.aliases, *former_addresses}
 
 
 def _pick_first_claims(cluster: Cluster, claims: list[Claim]) -> tuple[Claim, ...]:

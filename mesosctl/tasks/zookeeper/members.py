@@ -52,16 +52,20 @@ def plan_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberCh
     if not goal or not current_ensembles:
         return ()
 
+    def count_differences(ensemble: Mapping[int, str]) -> int:
+        return len(ensemble.keys() ^ goal.keys())
+
     # After an interrupted change, servers may be in different ensembles. Start from the older one, which differs more
     # from the declared ensemble.
-    peers = max(current_ensembles, key=lambda ensemble: (len(ensemble.keys() ^ goal.keys()), sorted(ensemble)))
+    peers = max(current_ensembles, key=lambda ensemble: (count_differences(ensemble), sorted(ensemble)))
     names = {bracket_ipv6(alias): host.name for host in cluster.hosts for alias in (host.entry, host.address)}
+    # The host name of each server, by id. The loop below updates it step by step.
     servers = {number: goal.get(number) or names.get(address, address) for number, address in peers.items()}
 
     steps = []
     for step_ids in _order_steps(servers, goal, reached=facts.keys()):
         before = with_members(cluster, servers)
-        joins = step_ids[0] in goal
+        joins = step_ids[0] in goal  # a step in which a server joins has only that one id
         if joins:
             hosts = goal[step_ids[0]]
             servers[step_ids[0]] = hosts
@@ -93,19 +97,19 @@ def _find_current_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> lis
     if not any(get_server_data(cluster, host_facts).commits for host_facts in facts.values()):
         return []
 
-    present: list[dict[int, str]] = []
+    ensembles: list[dict[int, str]] = []
     for name, host_facts in facts.items():
         host, peers = cluster.host(name), host_facts.zookeeper.peers
         if host_facts.zookeeper.config == "read" and host_facts.zookeeper.mode == "standalone" and host.zookeeper_id:
-            present.append({host.zookeeper_id: bracket_ipv6(host.address)})
+            ensembles.append({host.zookeeper_id: bracket_ipv6(host.address)})
         elif peers and (host_facts.zookeeper.serves or host.has(Role.ZOOKEEPER)):
-            present.append({number: peer.address for number, peer in peers.items()})
+            ensembles.append({number: peer.address for number, peer in peers.items()})
 
     # A previous ensemble is only a set of ids. Take the addresses from any ensemble that has all of these ids.
     for numbers in find_previous_ensembles(cluster, facts):
-        if larger := next((ensemble for ensemble in present if numbers <= ensemble.keys()), None):
-            present.append({number: larger[number] for number in numbers})
-    return present
+        if superset := next((ensemble for ensemble in ensembles if numbers <= ensemble.keys()), None):
+            ensembles.append({number: superset[number] for number in numbers})
+    return ensembles
 
 
 def with_members(cluster: Cluster, members: Mapping[int, str]) -> Cluster:
@@ -145,14 +149,16 @@ def find_previous_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
     """
     members = {host.zookeeper_id: facts.get(host.name) for host in cluster.with_role(Role.ZOOKEEPER)}
     without_data = [host for host in cluster.hosts if host.name in facts and _is_empty(cluster, facts[host.name])]
-    ids = {host.zookeeper_id for host in without_data}
+    joining_ids = {host.zookeeper_id for host in without_data}
     # Compare addresses too: in a change of several steps, hosts that join later have no role and no id yet.
-    addresses = {bracket_ipv6(host.address) for host in without_data}
+    joining_addresses = {bracket_ipv6(host.address) for host in without_data}
 
     for host_facts in members.values():
         if host_facts and host_facts.zookeeper.pending:
             peers = host_facts.zookeeper.peers.items()
-            if numbers := {number for number, peer in peers if number not in ids and peer.address not in addresses}:
+            if numbers := {
+                number for number, peer in peers if number not in joining_ids and peer.address not in joining_addresses
+            }:
                 yield numbers
 
 

@@ -51,9 +51,10 @@ class Minority:
 
     def _explain_recovery(self, cluster: Cluster) -> str:
         masters = {host.name for host in cluster.with_role(Role.MASTER)}
+        # Apache's masters keep a replicated log on their own disks. If it was lost on the same hosts, the masters would
+        # not regain their quorum either.
         has_lost_log = masters and len(masters - set(self.empty)) < cluster.mesos.quorum
         if has_lost_log and not cluster.can(Capability.REGISTRY_IN_ZOOKEEPER):
-            # Apache's masters would not regain the quorum of their replicated log either.
             lost = (*self.empty, *self.silent)
             return f"switch {host_list(lost, 60)} off, and continue without: mesosctl recover quorum {' '.join(lost)}"
 
@@ -86,7 +87,9 @@ def find_minority(cluster: Cluster, facts: Mapping[str, Facts]) -> Minority | No
             empty.append(host.name)
 
     quorum = majority(len(servers))
-    if not len(survivors) < quorum <= len(survivors) + len(empty):
+    needs_empty_servers = len(survivors) < quorum
+    can_reach_quorum = len(survivors) + len(empty) >= quorum
+    if not (needs_empty_servers and can_reach_quorum):
         return None
     silent = tuple(host.name for host in servers if host.name not in facts)
     return Minority(survivors=tuple(survivors), empty=tuple(empty), silent=silent, quorum=quorum)

@@ -80,7 +80,8 @@ def build_move_command(cluster: Cluster, host: Host, facts: Facts) -> Command | 
     """
     server, zookeeper = facts.zookeeper, cluster.zookeeper
     current = find_place_before_move(cluster, facts)
-    if current is None and not server.moved:
+    was_interrupted = bool(server.moved)
+    if current is None and not was_interrupted:
         return None
 
     variables = {
