@@ -47,14 +47,15 @@ def replacing(path: Path, *, mode: int = 0o666, sync: bool = True) -> Iterator[B
 def replacing_large(path: Path, *, mode: int) -> Iterator[BinaryIO]:
     """Like `replacing`, but for a large file, whose writer may be killed and leave its temporary file behind.
 
-    Such abandoned files are deleted first. A writer holds a lock on its temporary file until the rename, to show that
-    it is still alive.
+    Such abandoned files are deleted first. To show that it is still alive, a writer holds a lock on its temporary file
+    until the rename.
     """
     for unfinished in path.parent.glob(f".{glob.escape(path.name)}.{'[0-9a-f]' * 8}"):
         with suppress(OSError):
             _remove_if_abandoned(unfinished)
 
     with ExitStack() as until_renamed, replacing(path, mode=mode) as file:
+        # `replacing` closes the file before it renames it. A second descriptor keeps the lock until after the rename.
         lock = os.dup(file.fileno())
         until_renamed.callback(os.close, lock)
         # On a file system without locks, this fails for every writer, and no file is ever taken to be abandoned.

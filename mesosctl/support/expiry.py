@@ -20,7 +20,10 @@ HOST, AUTHORITY, INGRESS = "host", "authority", "ingress"
 NOTICE = timedelta(days=90)
 """How long before its expiry a certificate is reported."""
 INGRESS_NOTICE = timedelta(days=21)
-"""The same for certificates of the ingress. It is shorter, because public ones are often valid for only 90 days."""
+"""How long before its expiry a certificate of the ingress is reported.
+
+This is shorter than `NOTICE`, because certificates from public CAs are often valid for only 90 days.
+"""
 LAST_DAYS = timedelta(days=14)
 """How long before a certificate's expiry the cluster is no longer shown as healthy."""
 
@@ -37,7 +40,10 @@ class Expiry:
 
 @frozen()
 class Ending:
-    """The hosts on which one kind of certificate expires soon. If some have already expired, only those are listed."""
+    """A warning that one kind of certificate expires soon on some hosts.
+
+    If the certificate has already expired on any host, `hosts` lists only the hosts on which it has.
+    """
 
     kind: str
     hosts: tuple[str, ...]

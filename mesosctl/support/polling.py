@@ -16,8 +16,8 @@ def wait_until(
 ) -> Result | None:
     """Call `condition` every `interval` seconds, and return its first true result, or None after `timeout` seconds.
 
-    The timeout is checked after each attempt, so the last attempt ends after it, and there is always at least one. An
-    error in `ignoring` counts as a false result.
+    The timeout is checked only after an attempt. So there is always at least one attempt, and the last one may end
+    later than the timeout. An error in `ignoring` counts as a false result.
     """
     deadline = time.monotonic() + timeout
     while True:

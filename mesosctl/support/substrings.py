@@ -13,10 +13,11 @@ PIECE = 8
 class Substrings:
     """A set of strings that is indexed for finding them in texts.
 
-    A text is cut into pieces of `PIECE` characters. If a string of at least twice that length occurs in the text, one
-    of those pieces begins within the string's first `PIECE` characters and lies entirely inside it. So each long string
-    is indexed under the pieces at those offsets, and is searched for only if the text has one of them. Shorter strings
-    are searched for one by one.
+    `find_in` cuts the text into consecutive pieces of `PIECE_LENGTH` (8) characters. Wherever a string of 16 or more
+    characters occurs in the text, it contains a whole piece, which begins at one of the string's offsets 0 to 7.
+
+    So each such string is indexed under its 8-character slices at these eight offsets. The text is searched for the
+    string only if one of its pieces equals one of these slices. Shorter strings are searched for one by one.
     """
 
     def __init__(self, strings: Iterable[str]) -> None:

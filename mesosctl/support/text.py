@@ -57,7 +57,7 @@ def read_text(path: Path) -> str:
 def find_invisible_characters(lines: Iterable[str], *, has_comments: bool = True) -> Iterator[InvisibleCharacter]:
     """Yield the first invisible character of each line that has one.
 
-    With `has_comments`, those after a `#` are harmless and are ignored.
+    With `has_comments`, characters after a `#` are ignored, because they do no harm in a comment.
     """
     for number, line in enumerate(lines, 1):
         if line.isascii():
@@ -130,7 +130,7 @@ def join_with_or(words: Sequence[str]) -> str:
 
 
 def list_some(names: Sequence[str], kind: str) -> str:
-    """Return names for a message. Of many, only the first are listed, as in `a, b, c, d, e … (120 tasks)`."""
+    """Return a list of names for a message. A long list is cut off, as in `a, b, c, d, e … (120 tasks)`."""
     return ", ".join(names[:SHOWN]) + (f" … ({len(names)} {kind})" if len(names) > SHOWN else "")
 
 

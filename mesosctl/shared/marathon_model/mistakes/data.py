@@ -1,8 +1,10 @@
 """Finds definitions of apps and pods whose clients would sooner or later find data missing.
 
-There are two cases. An instance writes to a directory of its host, and may restart on another one. Or a new, empty
+There are two cases. An instance writes to a directory of its host, and may restart on another host. Or a new, empty
 persistent volume appears behind a VIP (a virtual IP that balances clients over instances) that already serves data.
-`marathon_model.review` runs these checks. A `resident` app or pod is one with persistent volumes.
+`marathon_model.review` runs these checks, and shows each `Notice` to the user.
+
+A `RunSpec` is an app or a pod. It is `resident` if it has persistent volumes.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ from mesosctl.shared.marathon_model.mistakes.notice import Notice
 from mesosctl.shared.marathon_model.names import vip_labels
 
 _NOT_DATA = ("/dev", "/proc", "/sys", "/run", "/var/run")
-"""Directories of the host that hold devices and runtime state, and so no data that could be left behind."""
+"""Directories of the host that hold devices and runtime state. They contain no data that could be left behind."""
 
 
 def check_host_paths(spec: RunSpec) -> Iterator[Notice]:
@@ -56,7 +58,7 @@ def _pins_to_one_host(constraint: Constraint) -> bool:
     if constraint.fieldName not in ("hostname", "@hostname") or not constraint.value:
         return False
     if constraint.operator == "LIKE":
-        # A pattern without operators matches only one name.
+        # A regular expression without special characters matches only one name. A dot is taken literally.
         return set(constraint.value.replace("\\.", ".")).isdisjoint("|*+?[{\\")
     return constraint.operator in ("IS", "CLUSTER")
 
@@ -64,7 +66,7 @@ def _pins_to_one_host(constraint: Constraint) -> bool:
 class DataBehindVips:
     """Knows which VIPs in a tree of groups lead to persistent volumes, and warns when an empty volume joins them.
 
-    `with_volumes` returns how many instances of an app or a pod already have volumes.
+    `with_volumes` is a function that counts the instances of an app or a pod that already have volumes.
     """
 
     def __init__(self, root: Group, with_volumes: Callable[[RunSpec], int]) -> None:
@@ -72,8 +74,9 @@ class DataBehindVips:
         self._with_volumes = with_volumes
 
     def check_new_volumes(self, before: RunSpec | None, after: RunSpec) -> Iterator[Notice]:
-        """Yield a notice for each VIP that serves data, if changing `before` to `after` puts an empty volume behind
-        it.
+        """Yield a notice for each VIP that serves data and would also lead to a new, empty volume.
+
+        `before` and `after` are the old and the new definition. `before` is None for a new app or pod.
         """
         existing = self._with_volumes(before) if before and before.resident else 0
         if not after.resident or after.instances <= existing:

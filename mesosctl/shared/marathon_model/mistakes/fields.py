@@ -1,7 +1,8 @@
 """Finds the fields of an app, pod or group definition that Marathon ignores or drops when it parses the JSON.
 
 These fields are missing from the parsed definition, so the checks look at the `raw` JSON as the user wrote it.
-`marathon_model.review` calls `check_lost_fields`, and turns each `Notice` into a warning or a probable mistake.
+`marathon_model.review` calls `check_lost_fields`, and shows each `Notice` to the user. The code `NO_EFFECT` makes a
+notice a warning. The other codes used here mark a probable mistake.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ def check_lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[N
 
     `spec` is the parsed form of `raw`. It is None for a group, and for a definition that was refused.
     """
+    # A group's apps and subgroups are checked as definitions of their own.
     own_fields = {name: value for name, value in raw.items() if kind != "group" or name not in ("apps", "groups")}
     yield from (_make_unknown_field_notice(kind, field, spec) for field in find_unknown_fields(kind, own_fields))
     for ignored in find_ignored_fields(kind, own_fields):
@@ -48,9 +50,10 @@ def check_lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[N
 def _make_unknown_field_notice(kind: Kind, field: StrayField, spec: RunSpec | None) -> Notice:
     """Return the notice for an unknown field, with a suggestion of what was meant.
 
-    A misspelt field is a probable mistake. So is a misplaced field or one of another tool, unless it only asks for what
-    happens anyway. Any other name gets a warning.
+    A misspelt field is a probable mistake. So is a misplaced field, or a field of Docker Compose or Kubernetes, unless
+    it only asks for what happens anyway. Any other name gets a warning.
     """
+    # `field.within` is the path of the enclosing object, and `field.siblings` are the names that are valid in it.
     counterpart = find_equivalent(kind, field.within, field.name)
     if suggestion := find_closest_name(field.name, field.siblings):
         # A known equivalent beats a similar name: periodSeconds only looks like gracePeriodSeconds.
@@ -67,7 +70,7 @@ def _make_unknown_field_notice(kind: Kind, field: StrayField, spec: RunSpec | No
 
 
 def _changes_nothing(field: StrayField, spec: RunSpec | None) -> bool:
-    """Return whether an unknown field only asks for what happens anyway."""
+    """Return whether an unknown field only asks for what happens anyway. An empty or false value asks for nothing."""
     if field.name in _COUNTS:
         return spec is not None and field.value == spec.instances
     if field.name in ("restart", "restartPolicy"):
@@ -81,6 +84,8 @@ def _check_ports_on_host_network(raw: Json, app: App) -> Iterator[Notice]:
         message = "is dropped, because the app uses the host's network: the program would listen on the agent itself"
         yield Notice(Code.DROPPED_FIELD, field, message, _ADD_NETWORK)
 
+    # Without `requirePorts`, the numbers in `ports` are opened on the ingress (the cluster's load balancer), and the
+    # task gets random ports in $PORT0, $PORT1 … An app that never reads those variables expects the numbers in `ports`.
     expects_fixed_ports = any(raw.get("ports") or ()) and not app.requirePorts and not _mentions_port_variable(app)
     if expects_fixed_ports:
         has_image = bool(app.container and app.container.docker)

@@ -1,11 +1,17 @@
 """Finds labels of an app or a pod that ask for a host name, a service port or a VIP, and would not get it.
 
-The ingress, the cluster's HAProxy load balancer, is configured by marathon-lb's labels: `HAPROXY_GROUP` for a whole
-app, and labels such as `HAPROXY_0_VHOST` for the port with that index. A "route" is what these labels ask for one port.
-A VIP (virtual IP) is requested by a label such as `VIP_0` on the port itself.
-
 `marathon_model.review` runs the public functions. Each yields a `Notice` per problem, with a correction if it can guess
-one.
+one. Words used here:
+
+    ingress         the cluster's HAProxy load balancer. It reads marathon-lb's labels: `HAPROXY_GROUP` for a whole
+                    app, and labels such as `HAPROXY_0_VHOST` for the port with that index.
+    ending          the part of such a label after the prefix and the index, such as `VHOST`
+    route           what these labels ask for one port of an app. `compute_exposure` parses them into routes.
+    owner           the app and the port index of a route. The apps of one deployment group count as one app.
+    service port    the port on which the ingress listens for a route
+    group           a value of `HAPROXY_GROUP`, such as `external`, which selects the load balancers that serve a port.
+                    The class `Group` is something else: a folder in Marathon's tree of apps, whose top is `root`.
+    VIP             a virtual IP, requested by a label such as `VIP_0` on the port itself
 """
 
 from __future__ import annotations
@@ -62,8 +68,8 @@ _VIP_KEY = re.compile(r"VIP_?[0-9]*", re.I)
 def check_ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterator[Notice]:
     """Yield a notice for each `HAPROXY_` label that is misspelt, misplaced, or cannot be served by the ingress.
 
-    `ingress` is None if the cluster has none. Another load balancer may then read the labels, so only their spelling is
-    checked.
+    `ingress` is None if the cluster has no ingress. Another load balancer may then read the labels, so only their
+    spelling is checked.
     """
     if not isinstance(spec, App):
         if ingress and pod_problems(spec):
@@ -87,9 +93,10 @@ def check_ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterato
 
 
 def check_deployment_group(spec: RunSpec, root: Group) -> Iterator[Notice]:
-    """Yield a notice for each route of another app in the same deployment group with which this app cannot pool tasks.
+    """Yield a notice for each port on which this app cannot share requests with another app of its deployment group.
 
-    Apps with the same `HAPROXY_DEPLOYMENT_GROUP` pool their tasks only if their labels give clients the same access.
+    Apps with the same `HAPROXY_DEPLOYMENT_GROUP`, such as a blue and a green version, can serve a host name or a port
+    together. They do so only if their labels give clients the same access.
     """
     if not isinstance(spec, App) or not (names := list_deployment_groups(spec)):
         return
@@ -109,9 +116,10 @@ def check_deployment_group(spec: RunSpec, root: Group) -> Iterator[Notice]:
 
 
 def check_hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[Notice]:
-    """Yield a notice for each route of another app whose requests this app would take, because its weight is higher.
+    """Yield a notice for each route of another app whose requests this app would take.
 
-    This app would look healthy after its deployment, so nothing else would reveal the problem.
+    If the paths of two routes match a request, the route with the higher `BACKEND_WEIGHT` gets it. This app would look
+    healthy after its deployment, so nothing else would reveal the problem.
     """
     if not isinstance(spec, App):
         return
@@ -166,6 +174,7 @@ def check_vip_labels(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
 
     for index, port in enumerate(ports_of(spec)):
         for name, value in port.labels.items():
+            # The value looks like a VIP, such as /shop/db:5432, but the label's name does not ask for one.
             is_misnamed = not name.upper().startswith("VIP") and re.fullmatch(r"/[\w./-]+:[0-9]+", value)
             if is_misnamed:
                 field = f"{port_field(spec, index)}/labels({sanitize_label(name)})"
@@ -184,6 +193,7 @@ def _explain_label_problem(app: App, problem: LabelProblem, *, has_ingress: bool
             Code.UNKNOWN_LABEL, field, problem.reason, did_you_mean(suggestion, "ports count from 0"), suggestion
         )
     elif problem.fault in (LabelFault.UNSUPPORTED, LabelFault.MAY_RESTRICT) and not is_marathon_lb_label:
+        # Both faults mean an unknown label. `MAY_RESTRICT` is one that may have been meant to restrict access.
         suggestion = _guess_label(app, problem.label)
         fix = did_you_mean(suggestion, "docs/ingress.md lists the labels")
         yield Notice(Code.UNKNOWN_LABEL, field, "is not a known label", fix, suggestion)
@@ -223,11 +233,13 @@ def _is_ingress_label(name: str) -> bool:
 
 def _guess_label(app: App, name: str) -> str | None:
     """Return the ingress label that `name` was probably meant to be, or None."""
+    # A label can have any length, so only its beginning is compared.
     match = _LABEL.fullmatch(name[:100].upper().strip())
     if not match or not find_closest_name(match["prefix"], ["HAPROXY"]):
         return None
 
     written_ending = match["end"]
+    # The last attempt drops the ending's first word, as in `HTTP_VHOST`.
     ending = (
         _SYNONYMS.get(written_ending)
         or find_closest_name(written_ending, PORT_LABELS)
@@ -256,9 +268,11 @@ def _guess_value(app: App, problem: LabelProblem) -> str | None:
     """Return the value that a label with a bad value was probably meant to have, or None."""
     value, ending = app.labels[problem.label].strip(), problem.label.split("_", 2)[-1]
     if ending == "VHOST":
+        # Reduce a URL to its host name.
         url = re.fullmatch(r"(?:https?://)?([\w.-]+)(?::[0-9]+)?/?", value)
         return url[1] if url and url[1] != value else None
     if ending == "TIMEOUT":
+        # Convert a duration such as `5m` to seconds.
         duration = re.fullmatch(r"([0-9]{1,5}) ?(s|m|h)[a-z]*", value) if not value.endswith("ms") else None
         return str(int(duration[1]) * {"s": 1, "m": 60, "h": 3600}[duration[2]]) if duration else None
     if ending == "PATH":
@@ -280,7 +294,7 @@ def _pick_group_label(app: App, index: int) -> str:
 
 
 def _is_for_usual_group(app: App, index: int) -> bool:
-    """Return whether a port has no group or one of `USUAL_GROUPS`, and so is probably meant for this ingress."""
+    """Return whether a port is probably meant for this ingress: its group is unset, `external` or `internal`."""
     groups = app.labels.get(_pick_group_label(app, index), "").replace(",", " ").split()
     return not groups or not USUAL_GROUPS.isdisjoint(groups)
 
@@ -298,6 +312,7 @@ def _check_group(app: App, route: IngressRoute, ingress: IngressFacts | None) ->
     if suggestion := next(filter(None, (find_closest_name(group, known_groups) for group in misspelt)), None):
         yield Notice(Code.NOT_SERVED, field, message, did_you_mean(suggestion, ""), suggestion)
     elif ingress and ingress.is_reported:
+        # The ingress has reported its real settings, so `known_groups` is complete. Otherwise these are only defaults.
         yield Notice(
             Code.NOT_SERVED, field, message, f"use {' or '.join(sorted(known_groups))}, or add it to ingress.groups"
         )
@@ -333,7 +348,11 @@ def _check_https_labels(route: IngressRoute, ingress: IngressFacts) -> Iterator[
 
 
 def _check_certificates(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
-    """Yield a notice for each host name of a route that no certificate of the ingress covers."""
+    """Yield a notice for each host name of a route that no certificate of the ingress covers.
+
+    `ingress.certified` has the names in the certificates. It is None if they are unknown, or if certificates are
+    obtained on demand.
+    """
     if ingress.certified is None:
         return
     for name in route.hosts:

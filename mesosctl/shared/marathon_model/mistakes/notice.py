@@ -18,13 +18,17 @@ class Notice(NamedTuple):
 
     code: Code
     field: str
+    """The path of the field within the definition, such as `/container/volumes(1)/hostPath`."""
     message: str
     fix: str = ""
+    """Advice for the user, such as "did you mean mem?"."""
     suggestion: str | None = None
+    """The name or value that was probably meant."""
     is_typo: bool = False
     """Whether the field is misspelt.
 
-    That counts as a mistake even in an unchanged file, because no release of the commands has ever accepted one.
+    A misspelt field counts as a mistake even in an unchanged file, because no release of mesosctl has ever accepted
+    such a field.
     """
 
     @property
@@ -32,7 +36,7 @@ class Notice(NamedTuple):
         return self.code is not Code.NO_EFFECT and self.code not in RISKS
 
     def to_finding(self, id: str) -> Finding:
-        """Return this notice as a `Finding` about the app, pod or group with this id."""
+        """Return this notice as a `Finding`, the form that users get, about the app, pod or group with this id."""
         return Finding(self.code, id, self.field, self.message, self.fix, self.suggestion)
 
 

@@ -1,7 +1,8 @@
 """Finds references in an app's definition that lead nowhere: to volumes, variables, ports, secrets and other apps.
 
 Marathon accepts such a definition, but the app would not work as its author expects. `marathon_model.review` calls
-`check_references`, and turns each `Notice` into a warning or a probable mistake.
+`check_references`, and shows each `Notice` to the user. The code `NO_EFFECT` makes a notice a warning. The other codes
+used here mark a probable mistake.
 """
 
 from __future__ import annotations
@@ -23,13 +24,13 @@ _PORT_VARIABLE = re.compile(r"\$(?:PORT([0-9]{1,4})\b|\{PORT([0-9]{1,4})\})")
 _PLACEHOLDER = re.compile(r"\$\{([A-Z_][A-Z0-9_]*)(?::?[-?][^}]*)?\}|\$\(([A-Z_][A-Z0-9_]*)\)")
 """Matches a variable in the syntax that Compose or Kubernetes would substitute."""
 _IN_IMAGE = re.compile(r"\$\{[^}]*\}|\$\([^)]*\)|\$\w+|\{\{.*?\}\}")
-"""Matches a variable of a shell, or of a template such as Helm's. No valid image name contains one."""
+"""Matches a variable of a shell, or of a template such as Helm's. No valid image name contains such a variable."""
 _OF_EVERY_TASK = re.compile(r"PORT|HOST\Z|MARATHON_|MESOS_")
 """Matches the beginning of the environment variables that every task gets."""
 _ARCHIVE = re.compile(r"\.(zip|tar|tgz|tbz2|txz|gz|bz2|xz)\b")
 _IF_A_JOB = "no app can wait for a job: if it is one, run it first with mesosctl job run"
 _LONGEST_WORD = 500
-"""The most characters that are searched for a variable."""
+"""The most characters of an image name or a value in `env` that are searched for a variable."""
 _MOST_CANDIDATES = 200
 """The most ids in one group with which a missing dependency is compared."""
 
@@ -94,7 +95,7 @@ def _list_sandbox_entries(app: App, fetched_files: list[str]) -> set[str]:
 
 
 def _find_unmounted_volumes(persistent: list[str], app: App) -> list[str]:
-    """Return the persistent volumes that no mount refers to, and that the program is not told about."""
+    """Return the persistent volumes that no mount refers to, and that the app's command and settings do not mention."""
     mounted = {_get_first_segment(volume.hostPath) for volume in app.volumes if volume.hostPath}
     return [name for name in persistent if name not in mounted and not _is_mentioned(name, app)]
 
@@ -150,8 +151,8 @@ def _check_port_variables(app: App) -> Iterator[Notice]:
 def _check_env_placeholders(app: App) -> Iterator[Notice]:
     """Yield a notice for each value in `env` with a placeholder such as `${NAME}`, which Marathon does not substitute.
 
-    It is only a warning if the task has that variable, because some programs substitute variables themselves. A value
-    with spaces is left alone, because it may be a script or a template.
+    The notice is only a warning if the task has that variable, because some programs substitute variables themselves. A
+    value with spaces may be a script or a template, so it is reported only if the whole value is one placeholder.
     """
     for name, value in app.env.items():
         if not isinstance(value, str):
@@ -197,7 +198,9 @@ def _check_health_check_ports(app: App) -> Iterator[Notice]:
 
 
 def _check_dependencies(app: App, root: Group) -> Iterator[Notice]:
-    """Yield a notice for each dependency that does not exist. It is a probable mistake if a similar id does."""
+    """Yield a notice for each dependency that does not exist: a probable mistake if a similar id exists, else a
+    warning.
+    """
     for id in app.dependencies:
         if not (find_spec(root, id) or find_group(root, id)):
             suggestion = _find_similar_id(id, app, root)

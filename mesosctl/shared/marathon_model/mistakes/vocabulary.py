@@ -23,6 +23,7 @@ class Equivalent(NamedTuple):
     field: str | None
     """None if Marathon has no such field."""
     how: str = ""
+    """How to use `field`, or what to do instead if Marathon has no such field."""
 
     @property
     def advice(self) -> str:
@@ -43,6 +44,7 @@ def _normalize_name(name: str) -> str:
 
 _DOCKER_OPTION = "Each is an option of docker run: {key: NAME, value: VALUE}."
 _BRIDGE = "It also needs networks: [{mode: container/bridge}]."
+# Each row of these tables has the names that other tools use, Marathon's field for them (or None), and advice.
 _OF_ANY_TOOL: dict[str, Equivalent] = {
     **_map_names("memory ram mem_limit mem_reservation", "mem", "It is a number of MB."),
     **_map_names("cpu cpu_count cpu_shares cpu_quota cores", "cpus", "It is a number of cores, such as 0.5."),
@@ -142,7 +144,7 @@ _OF_JOBS: dict[str, Equivalent] = {
     **_map_names("suspend", "enabled", "It belongs to the schedule."),
 }
 _DESCRIPTIVE = frozenset({"name", "id", "version", "kind"})
-"""Fields that are never reported as misplaced. They exist in other places, but people also write them as notes."""
+"""Fields that are never reported as misplaced. They are valid somewhere, but people also add them as mere notes."""
 
 
 def find_closest_name(name: str, known: Iterable[str]) -> str | None:
@@ -176,7 +178,10 @@ def find_equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
 
 
 def suggest_job_field(name: str, siblings: Iterable[str]) -> str:
-    """Return advice on what to write in place of an unknown field of a job, or "" if there is none."""
+    """Return advice on what to write in place of an unknown field of a job, or "" if there is none.
+
+    `siblings` are the names that are valid in the object that contains the field.
+    """
     if suggestion := find_closest_name(name, siblings):
         return Equivalent(suggestion).advice
     counterpart = _OF_JOBS.get(_normalize_name(name))
