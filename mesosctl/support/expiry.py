@@ -63,22 +63,25 @@ def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetim
         (HOST, "the certificate", NOTICE),
         (INGRESS, "a certificate of the ingress", INGRESS_NOTICE),
     ):
-        ends: dict[str, datetime] = {}
+        expiry_by_host: dict[str, datetime] = {}
         for host, expiries in expiries_by_host.items():
             for expiry in expiries:
                 if expiry.kind != kind:
                     continue
                 expires_at = datetime.fromtimestamp(expiry.until, UTC)
                 if expires_at - now <= notice:
-                    ends[host] = expires_at
-        if not ends:
+                    expiry_by_host[host] = expires_at
+        if not expiry_by_host:
             continue
 
-        first = min(ends.values())
-        expired = tuple(host for host, end in ends.items() if end <= now)
-        when = "expired" if expired else f"expires in {plural((first - now).days, 'day')},"
-        hosts, message = expired or tuple(ends), f"{subject} {when} on {first:%Y-%m-%d}"
-        earliest = [host for host in hosts if ends[host].date() == first.date()]
-        if len(earliest) < len(hosts):
-            message += f" ({host_list(earliest, 40)}; later on the other hosts)"
-        yield Ending(kind, hosts, first - now, message)
+        first_expiry = min(expiry_by_host.values())
+        expired = tuple(host for host, end in expiry_by_host.items() if end <= now)
+        when = "expired" if expired else f"expires in {plural((first_expiry - now).days, 'day')},"
+        hosts = expired or tuple(expiry_by_host)
+        message = f"{subject} {when} on {first_expiry:%Y-%m-%d}"
+
+        # If the date does not apply to all of the hosts, list those to which it does.
+        first_hosts = [host for host in hosts if expiry_by_host[host].date() == first_expiry.date()]
+        if len(first_hosts) < len(hosts):
+            message += f" ({host_list(first_hosts, width=40)}; later on the other hosts)"
+        yield Ending(kind, hosts, first_expiry - now, message)

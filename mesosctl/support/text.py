@@ -15,6 +15,8 @@ SHOWN = 5
 _SPACES = "\u00a0\u2000-\u200a\u202f\u205f\u3000"
 _ZERO_WIDTH = "\u00ad\u200b-\u200f\u202a-\u202e\u2060-\u2064\u2066-\u2069\ufeff"
 _TIME_UNITS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
+_HOST_COUNT_WIDTH = 16
+"""The characters that `host_list` reserves for an ending such as ` … (120 hosts)`."""
 
 
 class InvisibleCharacter(NamedTuple):
@@ -148,7 +150,7 @@ def host_list(names: Iterable[str], width: int) -> str:
 
     kept: list[str] = []
     for part in parts:
-        if kept and len(", ".join([*kept, part])) > width - 16:
+        if kept and len(", ".join([*kept, part])) > width - _HOST_COUNT_WIDTH:
             break
         kept.append(part)
     return f"{', '.join(kept)} … ({len(names)} hosts)"
@@ -161,25 +163,33 @@ def versions_text(versions: Mapping[str, str]) -> str:
         hosts.setdefault(version, []).append(name)
     if len(hosts) == 1:
         return next(iter(hosts))
-    return "; ".join(f"{version} on {host_list(names, 60)}" for version, names in hosts.items())
+    return "; ".join(f"{version} on {host_list(names, width=60)}" for version, names in hosts.items())
 
 
 def host_ranges(names: Sequence[str]) -> list[str]:
     """Return the names, with each run of consecutively numbered ones joined into a range: `h1-h3`, `10.0.0.1-3`."""
-    # Each run has its first name, its last name, and the part before their numbers.
-    runs: list[tuple[str, str, str]] = []
+    runs: list[tuple[str, str]] = []  # the first and the last name of each run
     for name in names:
-        match = re.fullmatch(r"(.*?)(\d+)(\D*)", name)
-        previous = re.fullmatch(r"(.*?)(\d+)(\D*)", runs[-1][1]) if runs else None
-
-        if match and previous:
-            differs_only_in_number = match[1] == previous[1] and match[3] == previous[3]
-            if differs_only_in_number and _follows(previous[2], match[2]):
-                runs[-1] = (runs[-1][0], name, match[1])
+        if runs:
+            first, last = runs[-1]
+            if _is_next_name(last, name):
+                runs[-1] = (first, name)
                 continue
-        runs.append((name, name, ""))
+        runs.append((name, name))
 
-    return [first if first == last else _format_range(first, last) for first, last, _ in runs]
+    return [first if first == last else _format_range(first, last) for first, last in runs]
+
+
+def _is_next_name(previous: str, name: str) -> bool:
+    """Return whether `name` differs from `previous` only in that its last number is one higher."""
+    match = re.fullmatch(r"(.*?)(\d+)(\D*)", name)
+    previous_match = re.fullmatch(r"(.*?)(\d+)(\D*)", previous)
+    if not (match and previous_match):
+        return False
+
+    prefix, number, suffix = match.groups()
+    previous_prefix, previous_number, previous_suffix = previous_match.groups()
+    return prefix == previous_prefix and suffix == previous_suffix and _follows(previous_number, number)
 
 
 def _format_range(first: str, last: str) -> str:

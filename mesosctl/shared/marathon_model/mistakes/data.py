@@ -78,8 +78,8 @@ class DataBehindVips:
 
         `before` and `after` are the old and the new definition. `before` is None for a new app or pod.
         """
-        existing = self._with_volumes(before) if before and before.resident else 0
-        if not after.resident or after.instances <= existing:
+        instances_with_volumes = self._with_volumes(before) if before and before.resident else 0
+        if not after.resident or after.instances <= instances_with_volumes:
             return
 
         for vip in _list_vips(after):
@@ -106,4 +106,5 @@ class DataBehindVips:
 
 def _list_vips(spec: RunSpec) -> list[str]:
     """Return the VIPs of an app or a pod, each as `name:port`."""
-    return [f"{vip.name}:{vip.port}" for vip in vip_labels(spec)[0]]
+    valid_vips, _error_messages = vip_labels(spec)
+    return [f"{vip.name}:{vip.port}" for vip in valid_vips]

@@ -54,19 +54,19 @@ def _make_unknown_field_notice(kind: Kind, field: StrayField, spec: RunSpec | No
     it only asks for what happens anyway. Any other name gets a warning.
     """
     # `field.within` is the path of the enclosing object, and `field.siblings` are the names that are valid in it.
-    counterpart = find_equivalent(kind, field.within, field.name)
+    equivalent = find_equivalent(kind, field.within, field.name)
     if suggestion := find_closest_name(field.name, field.siblings):
         # A known equivalent beats a similar name: periodSeconds only looks like gracePeriodSeconds.
-        if counterpart and counterpart.field and counterpart.field in field.siblings:
-            suggestion = counterpart.field
+        if equivalent and equivalent.field and equivalent.field in field.siblings:
+            suggestion = equivalent.field
         return Notice(
             Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN, did_you_mean(suggestion, ""), suggestion, is_typo=True
         )
 
-    if counterpart is None:
+    if equivalent is None:
         return Notice(Code.NO_EFFECT, field.pointer, _UNKNOWN, "remove it, or begin its name with _ as a comment")
     code = Code.NO_EFFECT if _changes_nothing(field, spec) else Code.UNKNOWN_FIELD
-    return Notice(code, field.pointer, _UNKNOWN, counterpart.advice, counterpart.field)
+    return Notice(code, field.pointer, _UNKNOWN, equivalent.advice, equivalent.field)
 
 
 def _changes_nothing(field: StrayField, spec: RunSpec | None) -> bool:
@@ -100,12 +100,15 @@ def _check_ports_on_container_network(raw: Json) -> Iterator[Notice]:
     Definitions exported from Marathon 1.4 repeat the service ports of their mappings in `ports` and `portDefinitions`.
     That is harmless, and is not reported.
     """
-    message, has_mappings = "is only for the host's network, and is dropped", any(_find_port_mapping_field(raw))
+    message = "is only for the host's network, and is dropped"
+    has_mappings = any(_find_port_mapping_field(raw))
     definitions = raw.get("portDefinitions") or ()
 
     for index, port in enumerate(definitions):
         field = f"/portDefinitions({index})"
-        if port.get("labels") and not any(port["labels"] == other.get("labels") for other in _get_port_mappings(raw)):
+        labels = port.get("labels")
+        loses_labels = labels and not any(labels == mapping.get("labels") for mapping in _get_port_mappings(raw))
+        if loses_labels:
             yield Notice(Code.DROPPED_FIELD, f"{field}/labels", message, "move them to container.portMappings")
         elif port.get("port") and not has_mappings:
             yield Notice(Code.DROPPED_FIELD, field, message, "use container.portMappings with a containerPort")
@@ -137,7 +140,8 @@ def _mentions_port_variable(app: App) -> bool:
 def _check_health_check_fields(raw: Json, app: App) -> Iterator[Notice]:
     """Yield a notice for each `command` or `path` of a health check that its protocol ignores."""
     for index, (raw_check, check) in enumerate(zip(raw.get("healthChecks") or (), app.healthChecks, strict=False)):
-        field, message = f"/healthChecks({index})", f"is ignored by a check with the protocol {check.protocol}"
+        field = f"/healthChecks({index})"
+        message = f"is ignored by a check with the protocol {check.protocol}"
         if raw_check.get("command") and check.protocol != "COMMAND":
             yield Notice(Code.DROPPED_FIELD, f"{field}/command", message, "add protocol: COMMAND")
         if check.path not in (None, "", "/") and "HTTP" not in check.protocol:

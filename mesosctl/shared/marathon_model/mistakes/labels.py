@@ -76,12 +76,12 @@ def check_ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterato
             yield Notice(Code.NOT_SERVED, "/labels", "for the ingress are ignored in a pod", "run it as an app")
         return
 
-    exposed = compute_exposure(spec)
-    for problem in exposed.label_problems:
+    exposure = compute_exposure(spec)
+    for problem in exposure.label_problems:
         yield from _explain_label_problem(spec, problem, has_ingress=ingress is not None)
     yield from _check_unread_labels(spec)
 
-    for route in exposed.routes:
+    for route in exposure.routes:
         yield from _check_group(spec, route, ingress)
         if ingress and ingress.serves(route):
             yield from _check_service_port(spec, route, ingress)
@@ -89,7 +89,7 @@ def check_ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterato
             yield from _check_certificates(route, ingress)
 
     if ingress:
-        yield from _check_public_group(exposed.routes, ingress)
+        yield from _check_public_group(exposure.routes, ingress)
 
 
 def check_deployment_group(spec: RunSpec, root: Group) -> Iterator[Notice]:
@@ -98,21 +98,24 @@ def check_deployment_group(spec: RunSpec, root: Group) -> Iterator[Notice]:
     Apps with the same `HAPROXY_DEPLOYMENT_GROUP`, such as a blue and a green version, can serve a host name or a port
     together. They do so only if their labels give clients the same access.
     """
-    if not isinstance(spec, App) or not (names := list_deployment_groups(spec)):
+    if not isinstance(spec, App) or not (deployment_groups := list_deployment_groups(spec)):
         return
 
     siblings = (find_group(root, parent(spec.id)) or Group()).apps.values()
-    partners = (app for app in siblings if app.id != spec.id and not names.isdisjoint(list_deployment_groups(app)))
-    routes = {route.owner: route for route in compute_exposure(spec).routes}
+    partners = (
+        app for app in siblings if app.id != spec.id and not deployment_groups.isdisjoint(list_deployment_groups(app))
+    )
+    own_routes = {route.owner: route for route in compute_exposure(spec).routes}
 
-    for partner_route in (route for app in islice(partners, _MOST_PARTNERS) for route in compute_exposure(app).routes):
-        if partner_route.owner in routes and (
-            labels := format_differing_labels(routes[partner_route.owner], partner_route)
-        ):
-            port_label = f"HAPROXY_{partner_route.index}_DEPLOYMENT_GROUP"
-            field = _format_label_field(port_label if port_label in spec.labels else "HAPROXY_DEPLOYMENT_GROUP")
-            message = f"shares no tasks with {partner_route.app}, because they differ in {labels}"
-            yield Notice(Code.NO_EFFECT, field, message, "only the one with instances gets a common name or port")
+    for partner in islice(partners, _MOST_PARTNERS):
+        for partner_route in compute_exposure(partner).routes:
+            if partner_route.owner not in own_routes:
+                continue
+            if differing_labels := format_differing_labels(own_routes[partner_route.owner], partner_route):
+                port_label = f"HAPROXY_{partner_route.index}_DEPLOYMENT_GROUP"
+                field = _format_label_field(port_label if port_label in spec.labels else "HAPROXY_DEPLOYMENT_GROUP")
+                message = f"shares no tasks with {partner_route.app}, because they differ in {differing_labels}"
+                yield Notice(Code.NO_EFFECT, field, message, "only the one with instances gets a common name or port")
 
 
 def check_hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[Notice]:
@@ -151,9 +154,9 @@ def _find_hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
     """Return a URL of `other` whose requests would go to `route` instead, or None."""
     if route.weight <= other.weight:
         return None
-    folders = tuple(f"{path.rstrip('/')}/" for path in route.paths or ["/"])
-    hidden = (path for path in other.paths if f"{path}/".startswith(folders))
-    return next((host + path for path in hidden for host in other.hosts if host in route.hosts), None)
+    prefixes = tuple(f"{path.rstrip('/')}/" for path in route.paths or ["/"])
+    hidden_paths = (path for path in other.paths if f"{path}/".startswith(prefixes))
+    return next((host + path for path in hidden_paths for host in other.hosts if host in route.hosts), None)
 
 
 def check_vip_labels(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
@@ -168,9 +171,10 @@ def check_vip_labels(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
                 Code.UNKNOWN_LABEL, _format_label_field(name), "gives no VIP, because it is a label of the app", fix
             )
 
-    for fault in vip_faults(spec) if has_names else ():
-        field = f"{port_field(spec, fault.port_index)}/labels({sanitize_label(fault.label)})"
-        yield Notice(Code.NOT_SERVED, field, f"gives no VIP: {fault.reason}")
+    if has_names:
+        for fault in vip_faults(spec):
+            field = f"{port_field(spec, fault.port_index)}/labels({sanitize_label(fault.label)})"
+            yield Notice(Code.NOT_SERVED, field, f"gives no VIP: {fault.reason}")
 
     for index, port in enumerate(ports_of(spec)):
         for name, value in port.labels.items():
@@ -186,7 +190,9 @@ def _explain_label_problem(app: App, problem: LabelProblem, *, has_ingress: bool
 
     Without an ingress, only unknown labels and labels for missing ports are reported.
     """
-    field, is_marathon_lb_label = _format_label_field(problem.label), _OF_MARATHON_LB.fullmatch(problem.label)
+    field = _format_label_field(problem.label)
+    is_marathon_lb_label = _OF_MARATHON_LB.fullmatch(problem.label)
+
     if problem.fault is LabelFault.NO_SUCH_PORT:
         suggestion = _guess_label(app, problem.label)
         yield Notice(
@@ -261,12 +267,17 @@ def _guess_port_index(app: App, number: int) -> int | None:
     for index, (port, service_port) in enumerate(zip(app.ports, app.service_ports, strict=True)):
         if number in (getattr(port, "containerPort", None), service_port):
             return index
-    return len(app.ports) - 1 if len(app.ports) in (1, number) else None
+
+    # An app with one port can only mean that port. Someone who counts from 1 calls the last port `len(app.ports)`.
+    means_last_port = len(app.ports) == 1 or number == len(app.ports)
+    return len(app.ports) - 1 if means_last_port else None
 
 
 def _guess_value(app: App, problem: LabelProblem) -> str | None:
     """Return the value that a label with a bad value was probably meant to have, or None."""
-    value, ending = app.labels[problem.label].strip(), problem.label.split("_", 2)[-1]
+    value = app.labels[problem.label].strip()
+    ending = problem.label.split("_", maxsplit=2)[-1]
+
     if ending == "VHOST":
         # Reduce a URL to its host name.
         url = re.fullmatch(r"(?:https?://)?([\w.-]+)(?::[0-9]+)?/?", value)
@@ -278,12 +289,13 @@ def _guess_value(app: App, problem: LabelProblem) -> str | None:
     if ending == "PATH":
         return f"/{value}" if re.fullmatch(r"\w[\w/.-]*", value) else None
     if ending == "BACKEND_PROTOCOL" and value.lower() in ("https", "grpcs"):
-        return None  # not a typo: no valid value means TLS
+        return None  # not a typo: the ingress cannot use TLS towards the tasks, so no valid value would do
 
     valid_values = _VALUES.get(ending, ("true", "false"))
-    suggestion = find_closest_name(value, valid_values) or next(
-        (word for word in valid_values if sorted(word) == sorted(value.lower())), None
-    )
+    suggestion = find_closest_name(value, valid_values)
+    if not suggestion:
+        # In a short word, swapped letters such as `ture` are too big a difference for `find_closest_name`.
+        suggestion = next((word for word in valid_values if sorted(word) == sorted(value.lower())), None)
     return suggestion if suggestion != value and problem.fault is LabelFault.BAD_VALUE else None
 
 
@@ -309,7 +321,8 @@ def _check_group(app: App, route: IngressRoute, ingress: IngressFacts | None) ->
     message = f"is {', '.join(route.groups)}, which is not a group of the ingress, so the app would not be served"
     # A name such as external-2 is no typo. It more likely belongs to a second load balancer.
     misspelt = (group for group in route.groups if not re.fullmatch(rf"({'|'.join(USUAL_GROUPS)})[._-]?\w+", group))
-    if suggestion := next(filter(None, (find_closest_name(group, known_groups) for group in misspelt)), None):
+    guesses = (find_closest_name(group, known_groups) for group in misspelt)
+    if suggestion := next(filter(None, guesses), None):
         yield Notice(Code.NOT_SERVED, field, message, did_you_mean(suggestion, ""), suggestion)
     elif ingress and ingress.is_reported:
         # The ingress has reported its real settings, so `known_groups` is complete. Otherwise these are only defaults.
@@ -331,6 +344,7 @@ def _check_service_port(app: App, route: IngressRoute, ingress: IngressFacts) ->
         if label in app.labels:
             yield Notice(Code.NOT_SERVED, _format_label_field(label), message, fix)
         else:
+            # A route with a host name can still be reached by that name.
             yield Notice(Code.NO_EFFECT if route.hosts else Code.NOT_SERVED, port_field(app, route.index), message, fix)
 
 
@@ -357,7 +371,8 @@ def _check_certificates(route: IngressRoute, ingress: IngressFacts) -> Iterator[
         return
     for name in route.hosts:
         is_address = name.replace(".", "").isdigit()
-        if not is_address and {name, f"*.{name.partition('.')[2]}"}.isdisjoint(ingress.certified):
+        wildcard = f"*.{name.partition('.')[2]}"
+        if not is_address and name not in ingress.certified and wildcard not in ingress.certified:
             message = f"has {name}, which no certificate of the ingress covers, so clients would refuse HTTPS"
             fix = "add it to ingress.domains, and run bootstrap"
             yield Notice(Code.NO_EFFECT, _format_label_field(f"HAPROXY_{route.index}_VHOST"), message, fix)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator
-from itertools import islice
+from itertools import chain, islice
 
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App, AppVolume, PortMapping
@@ -66,25 +66,26 @@ def _check_volumes(app: App) -> Iterator[Notice]:
         return
 
     persistent_names = [volume.containerPath for volume in app.volumes if volume.persistent]
-    files = [posixpath.basename(item.destPath or item.uri.partition("?")[0]) for item in app.fetch]
-    in_sandbox = _list_sandbox_entries(app, files)
+    fetched_files = [posixpath.basename(item.destPath or item.uri.partition("?")[0]) for item in app.fetch]
+    in_sandbox = _list_sandbox_entries(app, fetched_files)
     unmounted = _find_unmounted_volumes(persistent_names, app)
 
     suggested = set()
     for index, volume in enumerate(app.volumes):
         if not volume.hostPath or volume.hostPath.startswith("/") or _get_first_segment(volume.hostPath) in in_sandbox:
             continue
-        suggestion = find_closest_name(_get_first_segment(volume.hostPath), [*persistent_names, *files]) or next(
-            iter(unmounted), None
-        )
+        suggestion = find_closest_name(_get_first_segment(volume.hostPath), [*persistent_names, *fetched_files])
+        if not suggestion:
+            suggestion = unmounted[0] if unmounted else None
         suggested.add(suggestion)
         yield _make_unknown_volume_notice(app, volume, f"/container/volumes({index})/hostPath", suggestion)
 
     if docker:
-        # A volume that was suggested for a misspelt mount needs no second notice. A volume that a rollback has kept is
-        # unmounted on purpose.
-        added_by_release = {name for name, size in sizes_before(app.labels).items() if not size}
-        yield from _report_unmounted_volumes(app, set(unmounted) - suggested - added_by_release)
+        # A rollback keeps a volume that the newer version had added, and records its earlier size as 0 in a label.
+        # Such a volume is unmounted on purpose.
+        kept_by_rollback = {name for name, size in sizes_before(app.labels).items() if not size}
+        # A volume that was suggested for a misspelt mount needs no second notice.
+        yield from _report_unmounted_volumes(app, set(unmounted) - suggested - kept_by_rollback)
 
 
 def _list_sandbox_entries(app: App, fetched_files: list[str]) -> set[str]:
@@ -136,7 +137,8 @@ def _is_mentioned(name: str, app: App) -> bool:
 
 def _check_port_variables(app: App) -> Iterator[Notice]:
     """Yield a notice for each variable such as `$PORT1` in `cmd` for which the app has no port."""
-    port_count, command = len(app.ports), app.cmd or ""
+    port_count = len(app.ports)
+    command = app.cmd or ""
     for number in dict.fromkeys(match[1] or match[2] for match in _PORT_VARIABLE.finditer(command)):
         name = f"PORT{number}"
         is_set_by_app = name in app.env or f"{name}=" in command
@@ -158,7 +160,8 @@ def _check_env_placeholders(app: App) -> Iterator[Notice]:
         if not isinstance(value, str):
             continue
         is_one_word = len(value.split(maxsplit=1)) == 1 and len(value) <= _LONGEST_WORD
-        if match := _PLACEHOLDER.search(value) if is_one_word else _PLACEHOLDER.fullmatch(value):
+        match = _PLACEHOLDER.search(value) if is_one_word else _PLACEHOLDER.fullmatch(value)
+        if match:
             variable = match[1] or match[2]
             task_has_variable = _OF_EVERY_TASK.match(variable) or (variable in app.env and variable != name)
             code = Code.NO_EFFECT if task_has_variable else Code.UNKNOWN_REFERENCE
@@ -191,7 +194,8 @@ def _check_health_check_ports(app: App) -> Iterator[Notice]:
     for index, check in enumerate(app.healthChecks):
         is_published = any(port.hostPort == check.port for port in mappings)
         is_run_by_marathon = check.protocol in ("HTTP", "HTTPS", "TCP")
-        if is_run_by_marathon and check.port and check.port in container_ports and not is_published:
+        is_container_port = check.port in container_ports
+        if is_run_by_marathon and check.port and is_container_port and not is_published:
             message = f"checks port {check.port} of the agent, not that of the container"
             fix = f"replace it with portIndex: {container_ports.index(check.port)}"
             yield Notice(Code.UNKNOWN_REFERENCE, f"/healthChecks({index})/port", message, fix)
@@ -215,8 +219,8 @@ def _find_similar_id(id: str, app: App, root: Group) -> str | None:
     The search covers the group of the missing id, the app's own group, and the root group, in that order.
     """
     for group in filter(None, (find_group(root, parent(id)), find_group(root, parent(app.id)), root)):
-        neighbours = islice((other for part in (group.apps, group.pods) for other in part), _MOST_CANDIDATES)
-        by_name = {posixpath.basename(other): other for other in neighbours if other != app.id}
-        if near := find_closest_name(posixpath.basename(id), by_name):
-            return by_name[near]
+        neighbours = islice(chain(group.apps, group.pods), _MOST_CANDIDATES)
+        ids_by_name = {posixpath.basename(other): other for other in neighbours if other != app.id}
+        if closest_name := find_closest_name(posixpath.basename(id), ids_by_name):
+            return ids_by_name[closest_name]
     return None

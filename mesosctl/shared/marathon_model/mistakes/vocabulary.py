@@ -153,7 +153,7 @@ def find_closest_name(name: str, known: Iterable[str]) -> str | None:
     import difflib
 
     by_normalized_name = {_normalize_name(candidate): candidate for candidate in known}
-    matches = difflib.get_close_matches(_normalize_name(name), by_normalized_name, 1, _SIMILAR)
+    matches = difflib.get_close_matches(_normalize_name(name), by_normalized_name, n=1, cutoff=_SIMILAR)
     return by_normalized_name[matches[0]] if matches else None
 
 
@@ -169,12 +169,12 @@ def find_equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
 
     foreign_fields = _OF_PODS if kind == "pod" else _OF_APPS
     if kind == "group":
-        is_of_app = normalized in foreign_fields or normalized in _index_field_paths("app")
-        return Equivalent(None, "a group passes nothing on to its apps; set it in each") if is_of_app else None
+        is_app_field = normalized in foreign_fields or normalized in _index_field_paths("app")
+        return Equivalent(None, "a group passes nothing on to its apps; set it in each") if is_app_field else None
     if normalized in foreign_fields:
         return foreign_fields[normalized]
-    place = _index_field_paths(kind).get(normalized)
-    return Equivalent(place) if place else None
+    right_path = _index_field_paths(kind).get(normalized)
+    return Equivalent(right_path) if right_path else None
 
 
 def suggest_job_field(name: str, siblings: Iterable[str]) -> str:
@@ -184,8 +184,8 @@ def suggest_job_field(name: str, siblings: Iterable[str]) -> str:
     """
     if suggestion := find_closest_name(name, siblings):
         return Equivalent(suggestion).advice
-    counterpart = _OF_JOBS.get(_normalize_name(name))
-    return counterpart.advice if counterpart else ""
+    equivalent = _OF_JOBS.get(_normalize_name(name))
+    return equivalent.advice if equivalent else ""
 
 
 @cache
@@ -194,12 +194,17 @@ def _index_field_paths(kind: Kind) -> dict[str, str]:
 
     Older forms of fields, which Marathon converts to newer ones, are left out.
     """
-    places: dict[str, str] = {}
+    shortest_paths: dict[str, str] = {}
     for path, treatment in TABLES[kind].items():
-        if isinstance(treatment, Implemented) and not treatment.becomes:
-            steps = path.partition(".*")[0].split(".")
-            for depth, name in enumerate(steps, 1):
-                known_path = places.get(_normalize_name(name))
-                if name not in _DESCRIPTIVE and (known_path is None or known_path.count(".") >= depth):
-                    places[_normalize_name(name)] = ".".join(steps[:depth])
-    return places
+        is_current_field = isinstance(treatment, Implemented) and not treatment.becomes
+        if not is_current_field:
+            continue
+
+        # In a path, `*` stands for any key of a map. The part from there on is not indexed.
+        segments = path.partition(".*")[0].split(".")
+        for depth, name in enumerate(segments, 1):
+            known_path = shortest_paths.get(_normalize_name(name))
+            is_shortest = known_path is None or depth <= known_path.count(".")
+            if is_shortest and name not in _DESCRIPTIVE:
+                shortest_paths[_normalize_name(name)] = ".".join(segments[:depth])
+    return shortest_paths
