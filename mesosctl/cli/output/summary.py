@@ -37,8 +37,9 @@ MESSAGE_LINES = 6
 
 
 def show_summary(report: Report, options: RunOptions, *, with_text: bool = True) -> None:
-    """Print the summary of a run, or its document if --output asks for one. Without `with_text`, print only the
-    latter.
+    """Print the summary of a run, as text or as the JSON or YAML document that --output asks for.
+
+    With `with_text=False`, a document is still printed, but the text is not.
     """
     # If the pipe has been closed, the exit code must still report the result.
     with suppress(BrokenPipeError):
@@ -53,7 +54,7 @@ def show_text(report: Report) -> None:
 
 
 def show_remarks(report: Report) -> None:
-    """Print the failed hosts and the notes of a dry run, which its list of changes does not show."""
+    """Print the failed hosts and the notes of a dry run. The list of pending changes shows neither of them."""
     width = shutil.get_terminal_size((100, 40)).columns
     failures = ["", _format_headline(report), *_format_failures_briefly(report, width)] if report.failures else []
     for line in [*failures, *_format_notes(report, width)]:
@@ -113,7 +114,8 @@ def _build_host_document(host: HostReport) -> dict[str, Any]:
 def format_summary(report: Report, width: int, height: int) -> list[str]:
     """Return the summary as at most `height` - 1 lines.
 
-    If the full text is too long, the failures are reduced to one line for each cause, and the rest is cut off.
+    If the full text is too long, the failures are reduced to one line for each cause, and the table of counts moves to
+    the end. Whatever still does not fit is cut off.
     """
     head = ["", _format_headline(report)]
     room = height - 1 - len(head)
@@ -186,8 +188,9 @@ def _format_failures(report: Report, width: int) -> list[str]:
 
 
 def _format_failures_briefly(report: Report, width: int) -> list[str]:
-    """Return a line for each cause of failure, with its hosts and the start of one host's message, followed by the
-    fix.
+    """Return a line for each cause of failure, followed by the fix.
+
+    The line has the affected hosts, and the first line of the first host's message.
     """
     groups: dict[tuple[str, str], list[tuple[str, HostFailure]]] = {}
     for name, failure in _list_failed_hosts(report):
@@ -210,9 +213,9 @@ def _list_failed_hosts(report: Report) -> list[tuple[str, HostFailure]]:
 
 
 def _format_interruption(report: Report, width: int) -> list[str]:
-    """Return the lines that say where Ctrl-C has stopped each host and how to continue, or [] if it was not pressed.
+    """Return the lines that say where Ctrl-C has stopped each host and how to continue, or [] without a Ctrl-C.
 
-    For each host, that is the first resource that was skipped, or else its last stage.
+    A host has stopped at the first resource that was skipped. If none was skipped, its last stage is shown.
     """
     if not report.interrupted:
         return []

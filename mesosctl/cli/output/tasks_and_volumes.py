@@ -2,7 +2,8 @@
 
 Commands such as `mesosctl app destroy`, `remove` and `reset` show these before they ask for confirmation. The input is
 usually one `Holdings` for each agent: its tasks, its live volumes, and its trash. The trash is where an agent keeps the
-data of destroyed volumes for a while. A volume's "fate" is the phrase that says what will happen to it.
+data of destroyed volumes for a while. A volume in the trash is called an "entry". `volume.entry` is its id there, and
+is "" for a live volume. A volume's "fate" is the phrase that says what will happen to it.
 """
 
 from __future__ import annotations
@@ -58,6 +59,7 @@ def _describe_released_fate(volume: StoredVolume, retention: float) -> str:
     if not retention:
         return describe_deletion()
 
+    # If the volume is a whole disk, the trashed data must give way to the next volume on that disk.
     is_whole_disk = volume.path == volume.disk
     limit = ", or until its disk gets a new volume" if is_whole_disk else ""
     return describe_trash_fate(volume, f" for {format_duration(retention)}{limit}")
@@ -66,10 +68,12 @@ def _describe_released_fate(volume: StoredVolume, retention: float) -> str:
 def describe_trash_fate(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | None = 0) -> str:
     """Return a phrase that says whether a volume's data will go to the trash, or its disk is too full for that.
 
-    `incoming_bytes` is the size of new data that will replace the old on the same disk, or None if that is unknown.
+    `how_long` is a suffix such as " for 7 days". `incoming_bytes` is the size of the new data that will replace the
+    volume's data on the same disk, or None if that size is unknown.
     """
     if volume.trash_keeps(incoming_bytes):
         return f"will go to the trash{how_long}{volume.trash_caveat(incoming_bytes or 0)}"
+    # `room_until_deletion` is how many more bytes fit on the disk before the agent may delete trashed data.
     if incoming_bytes is None and volume.room_until_deletion:
         return (
             f"will go to the trash, unless the new data take more than {format_byte_size(volume.room_until_deletion)}"
@@ -78,19 +82,21 @@ def describe_trash_fate(volume: StoredVolume, how_long: str = "", *, incoming_by
 
 
 def format_endangered_entry(endangered: EndangeredEntry) -> str:
-    """Return the warning that an entry in the trash may be deleted to make room for new data."""
+    """Return the warning that an entry in the trash may be deleted to make room for new data, and how to save it."""
     condition = ", if a new volume is created on its disk" if endangered.depends_on_placement else ""
     fate = f"may be deleted to make room for the new data{condition}"
     return click.style(f"{describe_volume(endangered.entry)} {fate}; {endangered.way_out}", fg="red")
 
 
 def build_endangered_document(endangered: Sequence[EndangeredEntry]) -> dict[str, object]:
+    """Return the JSON field that lists the trash entries which may be deleted to make room for new data."""
     return {"endangered_trash": [build_volume_document(item.entry) for item in endangered]}
 
 
 def format_silent_agents(holdings: Sequence[Holdings], consequence: str) -> Iterator[str]:
-    """Yield one line that lists the agents which gave no report, if any. `consequence` says what that means for the
-    plan.
+    """Yield one line that lists the agents which gave no report, if there are any.
+
+    `consequence` says what the missing reports mean for the plan.
     """
     if silent := [agent for agent in holdings if agent.error]:
         assert silent[0].error
@@ -156,6 +162,7 @@ def build_holdings_document(holdings: Sequence[Holdings]) -> dict[str, object]:
 
 
 def build_deleted_entry_document(entry: DeletedEntry) -> dict[str, object]:
+    """Return the JSON object for an entry that an agent has deleted from its trash."""
     return {
         "host": entry.host,
         "app": entry.app or None,

@@ -12,6 +12,7 @@ from mesosctl.cli.screen import echo
 from mesosctl.support.text import printable
 
 REDRAW_SECONDS = 0.2
+"""The time between two updates of the progress line on a terminal."""
 LINE_SECONDS = 10.0
 """The time between two lines of progress if standard error is not a terminal."""
 START_OVER = "\r\x1b[K"

@@ -1,8 +1,9 @@
 """Prints Marathon's verdict on a change to apps, pods or jobs, and converts it for JSON output.
 
-Before mesosctl applies a change, it asks Marathon what would happen. The `Verdict` has "consequences", such as a URL
-that will no longer be served, and three kinds of "findings". Refusals make the command fail, and are printed elsewhere
-as its error. Probable mistakes do so too, unless the user passes `--accept`. Warnings are only printed.
+Before mesosctl applies a change, it asks Marathon what would happen. The answer is a `Verdict`. It has "consequences",
+such as a URL that will no longer be served, and three kinds of "findings". A refusal makes the command fail, and
+another module prints it as the command's error. A probable mistake also makes the command fail, unless the user passes
+`--accept`. A warning is only printed.
 """
 
 from __future__ import annotations
@@ -38,6 +39,7 @@ def show_warnings(verdict: Verdict, accepted: Collection[str] = ()) -> None:
     """Print the verdict's warnings, and the probable mistakes whose codes the user has `accepted`."""
     accepted_mistakes = [mistake for mistake in verdict.mistakes if mistake.code in accepted]
     for finding in (*accepted_mistakes, *verdict.warnings):
+        # `finding.id` is the app, pod or job, and is empty for a finding about the whole change.
         text = ": ".join(filter(None, ("warning", finding.id, describe_finding(finding))))
         echo(f"{text}; {finding.fix}" if finding.fix else text, escape=True, colour="yellow", err=True)
 
@@ -64,7 +66,7 @@ def _describe_consequences(consequences: Consequences, will: str) -> Iterator[tu
         yield f"the service port {port} {will} no longer be served", "red"
     for name in (*consequences.names.lost, *consequences.vips.lost):
         yield f"{name} {will} no longer resolve", "red"
-    # A command that destroys the app lists its volumes itself.
+    # A command that destroys an app prints its own list of the app's volumes.
     if consequences.action != "destroy":
         for volume in consequences.volumes.lost:
             yield f"the volume {volume} {will} be released, with its data", "red"
@@ -88,7 +90,7 @@ def _describe_consequences(consequences: Consequences, will: str) -> Iterator[tu
 
 
 def _build_finding_document(kind: str, finding: Finding) -> dict[str, object]:
-    """Return a finding for JSON output. Its message is left out, because that may quote a value that is a secret."""
+    """Return a finding for JSON output. The finding's message is left out, because it may quote a secret value."""
     return {"kind": kind, "code": finding.code, "id": finding.id, "field": finding.field, "fix": finding.fix}
 
 

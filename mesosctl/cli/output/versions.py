@@ -3,6 +3,10 @@
 The lines say which versions run now, which ones an upgrade or a rollback will install, and what happened to the
 canaries, which are the hosts that get a new version first. A "release" of Mesos identifies one build: a version such as
 `0.2.0`, followed by a hash.
+
+A `plan` is the report of a dry run, with a result for each resource (a file, a link, an archive …) on each host.
+`statuses` and `packages` are keyed by host name. `packages` has the installed and the wanted versions of each host's OS
+packages.
 """
 
 from __future__ import annotations
@@ -26,6 +30,7 @@ from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 from mesosctl.tasks.zookeeper.package import HOME, PACKAGE, get_pinned_tarball
 
 FINALIZES_EARLIER = "Hosts keep one previous version, so the last upgrade can no longer be rolled back afterwards."
+"""The warning that a new upgrade finalizes the previous one."""
 
 
 class _Build(NamedTuple):
@@ -37,10 +42,10 @@ class _Build(NamedTuple):
 
 
 def format_current_versions(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
-    """Yield one line with the running version of Mesos, and one with that of ZooKeeper.
+    """Yield one line with the running version of Mesos, and one with the running version of ZooKeeper.
 
-    If the hosts differ, a line lists each version with its hosts. If they run different builds of one Mesos version, it
-    shows the releases instead.
+    If the hosts differ, the line lists each version with its hosts. A Mesos version that runs in several builds is
+    shown by its releases instead.
     """
     releases = {host.host: (host.version, host.release) for host in hosts if host.version}
     build_counts = Counter(version for version, _ in set(releases.values()))
@@ -78,6 +83,7 @@ def format_upgrade_changes(
     cluster: Cluster, plan: Report, statuses: Mapping[str, HostStatus], packages: Versions
 ) -> Iterator[str]:
     """Yield a line for each program whose version an upgrade will change, such as `Mesos: 0.1.0 → 0.2.0`."""
+    # `CURRENT` is the symbolic link that points to a host's active release. Without its hash, a release is the version.
     new_releases = _find_pending_subjects(plan, f"link {CURRENT}")
     builds = {name: _Build(re.sub(r"-[0-9a-f]{8}$", "", release), release) for name, release in new_releases.items()}
     yield from _format_mesos_change(statuses, builds)
@@ -86,15 +92,20 @@ def format_upgrade_changes(
 
 
 def find_new_zookeeper_versions(cluster: Cluster, plan: Report) -> dict[str, str]:
-    """Map each host on which the plan installs a ZooKeeper tarball to the version in the tarball's file name."""
+    """Map each host on which the plan installs a ZooKeeper tarball to the version in the tarball's file name.
+
+    If the file name contains no version, the whole name is used.
+    """
     file = (cluster.zookeeper.tarball or get_pinned_tarball(cluster)).location.rpartition("/")[2]
     version = re.search(r"\d+(\.\d+)+", file)
     return dict.fromkeys(_find_pending_subjects(plan, f"archive {HOME}"), version[0] if version else file)
 
 
 def format_rollback_changes(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str]:
-    """Yield a line for each program whose version a rollback will change, and one if a package cannot be rolled
-    back.
+    """Yield a line for each program whose version a rollback will change.
+
+    `former` is what the hosts have kept of their previous versions. If an OS package cannot be rolled back, a last line
+    says so.
     """
     former_builds = {
         name: _Build(statuses[name].former_version, release)
@@ -105,6 +116,7 @@ def format_rollback_changes(statuses: Mapping[str, HostStatus], former: Former) 
     yield from _format_zookeeper_change(statuses, former.zookeepers)
     yield from _format_package_changes(former.packages)
 
+    # `wanted` is empty if the package sources no longer have the previous version. Only one such package is reported.
     unavailable = {
         name: package for name, host in former.packages.items() for package in host.versions if not package.wanted
     }
@@ -114,8 +126,9 @@ def format_rollback_changes(statuses: Mapping[str, HostStatus], former: Former) 
 
 
 def _find_pending_subjects(plan: Report, resource: str) -> dict[str, str]:
-    """Return the hosts on which the plan changes `resource`, each with the `subject` of its result, such as a
-    release.
+    """Return the hosts on which the plan changes `resource`, each with the `subject` of that change.
+
+    For a link, the subject is the link's new target.
     """
     pending = ((name, result) for name, result in plan.results() if result.status is Status.PENDING)
     return {name: result.subject for name, result in pending if result.resource == resource}

@@ -1,8 +1,8 @@
 """Formats what happens to the persistent volumes of a host that is removed from the cluster.
 
 A volume either moves to another agent, stays on the removed host's disk ("kept"), or is deleted. An app whose volume
-does not move has a "loss". The input is a `Departure`, the plan for removing the host, and the results are lines of
-text and fields of the command's JSON output.
+does not move has a "loss". The input is a `Departure`, the plan for removing the host. Its `holdings` list the volumes
+that the host's agent has now. The results are lines of text, and fields of the command's JSON output.
 """
 
 from __future__ import annotations
@@ -33,10 +33,12 @@ def format_volume_plan(plan: Departure) -> Iterator[str]:
     ]
     yield from format_deleted_volumes(deleted_holdings)
 
+    # Several instances of one app can produce the same text, which is shown only once.
     yield from dict.fromkeys(_format_loss(plan.host.name, loss) for loss in plan.volumes.losses)
     if plan.kept:
         yield "    to have such data in a file, first run: mesosctl volume export APP FILE"
         yield "    to delete all volumes of the host instead, and move none, add --delete-volumes"
+    # `force` means that the host is lost for good. REQUESTED losses are the volumes that are given up with it.
     if plan.force and any(loss.cause is LossCause.REQUESTED for loss in plan.volumes.losses):
         yield from _format_restore_advice(sorted(plan.volumes.lost_apps))
 
@@ -55,8 +57,9 @@ def format_kept_volumes(plan: Departure) -> Iterator[str]:
 
 
 def _format_move(plan: Departure, move: VolumeMove) -> Iterator[str]:
-    """Yield the lines for one instance whose volumes move: where they go, and what happens to the instance
-    meanwhile.
+    """Yield the lines for one instance whose volumes move: where they go, and what happens to the instance.
+
+    `move.is_copied` means that an interrupted run has already copied the volumes.
     """
     verb = "has been copied" if move.is_copied else "will move"
     for volume in (volume for agent in plan.holdings for volume in agent.volumes if volume.id in move.volumes):
@@ -77,6 +80,7 @@ def _format_loss(host: str, loss: VolumeLoss) -> str:
     """Return two lines that say why an app loses its volume on `host`, and how the app will start afterwards."""
     fate = f"cannot move, because {loss.reason}" if loss.reason else "will be given up"
     if loss.cause is LossCause.PINNED:
+        # The app's constraints allow no other agent. The reason lists those constraints, and "them" refers to them.
         result = "The app will not start until an agent meets them. Change them first, and the volume can move"
     elif loss.cause is LossCause.NO_ROOM:
         result = "The app will start with an empty one once an agent suits it. Add one first, and the volume can move"

@@ -1,8 +1,12 @@
 """The command `mesosctl recover quorum`, which makes ZooKeeper work again after most of its servers lost their data.
 
-If the user lists lost hosts, the operation `RecoverQuorum` rebuilds ZooKeeper from the surviving servers, without those
-hosts. If the servers were only reinstalled or emptied, `RefillServers` gives them a copy of the survivors' data. The
-operations do the work. The two views here only print their plans and results (see `cli/view.py`).
+If the user lists lost hosts, the operation `RecoverQuorum` rebuilds ZooKeeper from the surviving servers, without the
+lost hosts. If the servers were only reinstalled or emptied, `RefillServers` gives them a copy of the survivors' data.
+The operations do the work. The two views here only print their plans and results (see `cli/view.py`). With
+`needs_operator`, a view makes the command fail at once if nobody is at the terminal to confirm.
+
+In both plans, `newest` is the survivor with the newest data, and `losses` are the tasks and volumes that those data do
+not know. `Rebuild.after` is the cluster without the lost hosts.
 """
 
 from __future__ import annotations
@@ -84,6 +88,8 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
         servers = len(plan.after.with_role(Role.ZOOKEEPER))
         echo(f"\nZooKeeper has a quorum again, with {plural(servers, 'server')}. Next: mesosctl status")
         if servers < 3:
+            # A new server needs an id that was never used. An inventory that lists its hosts by role (`has_lists`) has
+            # no ZooKeeper ids, so it needs no advice about them.
             highest_id = learned.next_zookeeper_id(self.cluster) - 1
             id_advice = "" if self.cluster.origins.has_lists else f", each with a zookeeper_id above {highest_id}"
             echo(
@@ -105,6 +111,7 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
         return fields
 
     def refused_plan(self, refusal: RefusedError) -> Rebuild | None:
+        """Return the plan that a refused run had made, so that the JSON output can include it."""
         return refusal.plan if isinstance(refusal, RebuildRefusal) else None
 
 
@@ -136,6 +143,10 @@ class RefillView(ClusterView[Refill, Outcome]):
 
 
 def _describe_refill(plan: Refill) -> Iterator[str]:
+    """Yield the lines of a refill's plan: which servers copy whose data, and what is lost.
+
+    `servers.needed` are the empty servers that must start to form a quorum. `servers.silent` cannot be reached.
+    """
     yield (
         f"ZooKeeper will be set up on {host_list(plan.servers.needed, 60)}, and copy the data of {plan.newest} (last "
         f"transaction: {_format_last_transactions(plan.survivors)})"

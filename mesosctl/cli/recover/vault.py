@@ -63,6 +63,7 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
         name, path = self.cluster.name, ClusterState(self.cluster.state_dir).secrets
         if not plan.pending:
             echo(f"Nothing to recover: this machine has the certificates and passwords of {name}.", wrap=True)
+            # `behind` lists the hosts whose secrets are older than this machine's.
             if plan.behind:
                 echo(
                     f"Those on {host_list(plan.behind, 60)} are from before a rotation. Next: mesosctl bootstrap",
@@ -76,6 +77,7 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
                 f"The passwords and the certificates of {plural(len(hosts), 'host')} will be stored in {path}.",
                 wrap=True,
             )
+        # This machine has a secrets file that is not the cluster's. `KEPT` is the suffix of the backup copy.
         if plan.replaces:
             echo(f"That file currently has different ones. They will be kept as {path.name}{KEPT}.", wrap=True)
 

@@ -70,7 +70,7 @@ def bootstrap(
     """
     session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
 
-    # Only a person can vouch for the SSH key of a new host. In any other run, such a host is refused.
+    # Only a person can vouch for the SSH key of a new host. A run with --yes or --dry-run refuses such a host.
     is_interactive = not (yes or dry_run)
     if is_interactive:
         require_operator()
@@ -99,7 +99,8 @@ def plan(inventory: Path, bundle: Path | None, accepted: tuple[str, ...], option
 def _trust_new_hosts(session: Session) -> None:
     """Show the fingerprints of the hosts whose SSH keys are unknown, and store the keys if the operator agrees.
 
-    A key that has changed is never offered here. That host is refused until `hosts trust --replace` is run.
+    A key that has changed is never offered here. A host with such a key is refused until `hosts trust --replace` is
+    run.
     """
     from mesosctl.cli.output import fingerprints
     from mesosctl.operations.access.host_trust import find_hosts_without_keys, plan_trust
@@ -123,6 +124,7 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
     """Prints the plan of `bootstrap` and the next step. `ReportView` adds the summary and the exit code."""
 
     yes: bool
+    """Whether --yes was given."""
 
     def show_plan(self, plan: BootstrapPlan, *, dry_run: bool) -> None:
         # With --yes nobody would read the list of changes, so it is left out.
@@ -134,11 +136,16 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         if will_ask and plan.report:
             summary.show_remarks(plan.report)
 
-        # The warning of an unsecured cluster comes last, so that it stands next to the question.
+        # `exposure` is the warning that an unsecured cluster lets others run commands as root. It comes last, so that
+        # it stands next to the request for confirmation.
         if plan.exposure:
             echo(f"warning: {plan.exposure}", wrap=True, err=True)
 
     def show_advice(self, plan: BootstrapPlan, outcome: Upgraded | None, code: ExitCode) -> None:
+        """Print what to do next: after a failed canary, after ZooKeeper has lost its data, or after any change.
+
+        `outcome` is None if nothing was applied. Otherwise it is an `Upgraded`, even if no version has changed.
+        """
         if not outcome:
             return
 
@@ -171,7 +178,7 @@ def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
             echo(f"\nWill install ZooKeeper {versions_text(new)} on {host_list(new, 50)}", wrap=True)
         return
 
-    # The document has no versions, so these lines are printed with --output too.
+    # The JSON or YAML document of --output has no versions, so `always=True` prints these lines with --output too.
     echo("\nThis changes the version. The previous one will be kept for `mesosctl rollback`.", wrap=True, always=True)
     for line in versions.format_upgrade_changes(cluster, plan.report, upgrade.before, {}):
         echo(line, wrap=True, always=True)
@@ -217,6 +224,7 @@ def reset(
     """
     session = Session(inventory, options, stages=STAGE_NAMES)
     cluster = session.cluster.name
+    # `named` is the cluster name that was given with --yes-really.
     if named not in (None, cluster):
         raise RefusedError(f"the cluster of {inventory} is {cluster}, not {named}; nothing was changed")
 
@@ -230,10 +238,12 @@ class ResetView(ReportView[ResetPlan, Outcome]):
 
     deletes_data: bool
     yes_option = "--yes-really NAME"
+    """The option that error messages recommend for skipping the confirmation."""
 
     def show_plan(self, plan: ResetPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)
 
+        # `holdings` has the tasks and volumes of each agent.
         lines = list(format_killed_tasks(task for agent in plan.holdings for task in agent.tasks))
         if self.deletes_data:
             lines += format_deleted_volumes(plan.holdings)

@@ -190,6 +190,7 @@ class Ticker:
         self._last = ""
 
     def __call__(self, what: str, arrived: int, total: int) -> None:
+        """Show that `what` is being fetched. `arrived` and `total` are in bytes, and `total` is 0 if it is unknown."""
         if self._lively:
             size = f": {max(arrived, 0) / 1e6:.0f} of {total / 1e6:.0f} MB" if total else ""
             echo(f"\r\033[K{what}{size} …", nl=False, err=True)
@@ -205,10 +206,12 @@ class Ticker:
 
 
 def _detect_host_systems(inventory: Path) -> list[TargetSystem]:
-    """Connect to the inventory's hosts and return their operating systems. Raises MesosctlError if one does not
-    answer.
+    """Connect to the inventory's hosts and return their operating systems.
+
+    Raises MesosctlError if a host does not answer.
     """
     session = Session(inventory, RunOptions())
+    # Learn the changes that other control machines have made to the cluster, if this machine is out of date.
     session.catch_up(only_if_behind=True)
     return gather_host_systems(session.context)
 

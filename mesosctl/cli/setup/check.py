@@ -135,7 +135,7 @@ def _format_findings(findings: Sequence[Problem], width: int, *, verbose: bool) 
     for check_id in CHECKS:
         check_findings = [finding for finding in findings if get_check_id(finding) == check_id]
         passed = [finding for finding in check_findings if finding.severity is Severity.OK]
-        # The proxy notes never fail, so their messages are all that they have to show.
+        # The check "proxy-notes" never fails, so without its messages it would show nothing of use.
         shows_passed_messages = verbose or check_id == "proxy-notes"
         if passed and not shows_passed_messages:
             yield _format_row(

@@ -1,8 +1,8 @@
 """The commands `mesosctl hosts list` and `mesosctl hosts trust`, which manage the trusted SSH host keys.
 
 mesosctl connects only to hosts whose keys it has stored. `list` shows the stored keys, and `trust` fetches the hosts'
-keys and stores them. A "finding" (`HostKeyScan`) describes one host or bastion: its stored keys, and the key that it
-presented.
+keys and stores them. A "server" is an SSH server: a host or a bastion. A `HostKeyScan` describes one server, with its
+stored keys and the key that it presented.
 """
 
 from __future__ import annotations
@@ -57,6 +57,7 @@ def _print_stored_keys(findings: Sequence[HostKeyScan]) -> None:
         rows += [(*place, key.type, key.fingerprint, key.source) for key in finding.stored]
         if not finding.stored:
             rows.append((*place, "-", "-", "unknown"))
+    # On a narrow terminal, each row continues on a second line from the fingerprint (column 3).
     print_table([("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "FROM"), *rows], fold=3)
 
 
@@ -99,6 +100,7 @@ def trust(
     cluster = load_inventory(inventory, require_secrets=False)
     plan = plan_trust(cluster, parse(limit, cluster).hosts, replace=replace, expect=expect)
 
+    # If --output asks for JSON or YAML, the fingerprints are not printed as text.
     with text_hidden_by(output):
         fingerprints.show_keys(plan)
         if dry_run:
