@@ -16,6 +16,7 @@ the summary fits on one screen. With `--output json`, this document is the only 
 from __future__ import annotations
 
 import shutil
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
@@ -43,7 +44,8 @@ def show_summary(report: Report, options: RunOptions, *, with_text: bool = True)
     """
     # If the pipe has been closed, the exit code must still report the result.
     with suppress(BrokenPipeError):
-        render(report, options.output, text=show_text if with_text else lambda report: None, document=build_document)
+        show_as_text: Callable[[Report], None] = show_text if with_text else lambda report: None
+        render(report, options.output, text=show_as_text, document=build_document)
 
 
 def show_text(report: Report) -> None:
@@ -120,11 +122,11 @@ def format_summary(report: Report, width: int, height: int) -> list[str]:
     head = ["", _format_headline(report)]
     room = height - 1 - len(head)
     counts, notes = _format_counts(report, width), _format_notes(report, width)
-    stopped = _format_interruption(report, width)
+    interruption = _format_interruption(report, width)
 
-    body = [*counts, *_format_failures(report, width), *stopped, *notes]
+    body = [*counts, *_format_failures(report, width), *interruption, *notes]
     if len(body) > room:
-        body = _truncate_lines([*_format_failures_briefly(report, width), *stopped, *notes, *counts], room)
+        body = _truncate_lines([*_format_failures_briefly(report, width), *interruption, *notes, *counts], room)
     return [*head, *body]
 
 
@@ -145,7 +147,9 @@ def _format_headline(report: Report) -> str:
     elif not parts:
         parts.append(click.style("nothing to change", fg="green", bold=True))
 
-    where = "" if failed and not (changes or pending) else f" on {plural(len(report.hosts), 'host')}"
+    # "2 of 5 hosts failed" needs no "on 5 hosts" after it.
+    has_only_failures = failed and not (changes or pending)
+    where = "" if has_only_failures else f" on {plural(len(report.hosts), 'host')}"
     return (
         f"{report.action} {report.cluster}: {', '.join(parts)}{where} in {format_duration(report.seconds, tenths=True)}"
     )
@@ -154,19 +158,22 @@ def _format_headline(report: Report) -> str:
 def _format_counts(report: Report, width: int) -> list[str]:
     """Return a table that counts each host's results by status. Hosts with the same counts share a row."""
     statuses = [status for status in Status if report.count(status)]
-    groups: dict[tuple[int, ...], list[str]] = {}
+    hosts_by_counts: dict[tuple[int, ...], list[str]] = {}
     for name, host in report.hosts.items():
-        groups.setdefault(tuple(host.count(status) for status in statuses), []).append(name)
+        counts = tuple(host.count(status) for status in statuses)
+        hosts_by_counts.setdefault(counts, []).append(name)
     if not statuses:
         return []
 
+    # Each count has a column of 9 characters. After a gap of 2, the hosts get the rest of the line.
+    hosts_width = width - 9 * len(statuses) - 2
     table = ["", "".join(f"{status:>9}" for status in statuses) + "  hosts"]
-    for counts, hosts in groups.items():
+    for counts, hosts in hosts_by_counts.items():
         cells = (
             click.style(f"{count or '-':>9}", fg=COLOURS[status] if count else None)
             for count, status in zip(counts, statuses, strict=True)
         )
-        table.append("".join(cells) + "  " + host_list(hosts, width - 9 * len(statuses) - 2))
+        table.append("".join(cells) + "  " + host_list(hosts, hosts_width))
     return table
 
 
@@ -176,15 +183,15 @@ def _format_failures(report: Report, width: int) -> list[str]:
     for name, failure in _list_failed_hosts(report):
         groups.setdefault(failure, []).append(name)
 
-    text = []
+    lines = []
     for failure, hosts in groups.items():
         first, *rest = failure.message.splitlines() or [""]
         if len(rest) > MESSAGE_LINES:
             rest = ["…", *rest[-MESSAGE_LINES:]]
-        text += ["", _colour_red(f"{host_list(hosts, width // 2)}: {failure.cause}: ") + first]
-        text += [f"    {line}" for line in rest]
-        text += [f"  → {line}" for line in failure.fix.splitlines()]
-    return text
+        lines += ["", _colour_red(f"{host_list(hosts, width // 2)}: {failure.cause}: ") + first]
+        lines += [f"    {line}" for line in rest]
+        lines += [f"  → {line}" for line in failure.fix.splitlines()]
+    return lines
 
 
 def _format_failures_briefly(report: Report, width: int) -> list[str]:
@@ -196,14 +203,14 @@ def _format_failures_briefly(report: Report, width: int) -> list[str]:
     for name, failure in _list_failed_hosts(report):
         groups.setdefault((failure.cause, failure.fix), []).append((name, failure))
 
-    text = [""] if groups else []
-    for (cause, fix), members in groups.items():
-        hosts = host_list([name for name, _ in members], width // 2)
-        _, first_failure = members[0]
+    lines = [""] if groups else []
+    for (cause, fix), host_failures in groups.items():
+        hosts = host_list([name for name, _ in host_failures], width // 2)
+        _, first_failure = host_failures[0]
         message, *_ = first_failure.message.splitlines() or [""]
-        text.append(_colour_red(f"{hosts}: {cause}: ") + (message if len(members) == 1 else f"e.g. {message}"))
-        text += [f"  → {line}" for line in fix.splitlines()]
-    return text
+        lines.append(_colour_red(f"{hosts}: {cause}: ") + (message if len(host_failures) == 1 else f"e.g. {message}"))
+        lines += [f"  → {line}" for line in fix.splitlines()]
+    return lines
 
 
 def _list_failed_hosts(report: Report) -> list[tuple[str, HostFailure]]:
@@ -224,19 +231,16 @@ def _format_interruption(report: Report, width: int) -> list[str]:
     for name, host in report.hosts.items():
         if not host.failure or host.failure.cause != "interrupted":
             continue
-        step = "connecting"
+        stopped_at = "connecting"
         if host.stages:
             last_stage = host.stages[-1]
             skipped = (result.resource for result in last_stage.results if result.status is Status.SKIPPED)
-            step = next(skipped, "") or last_stage.stage
-        groups.setdefault(step, []).append(name)
+            stopped_at = next(skipped, "") or last_stage.stage
+        groups.setdefault(stopped_at, []).append(name)
 
-    rows = [f"  {host_list(hosts, width // 2)}: {step}" for step, hosts in groups.items()]
-    return [
-        "",
-        *(["Stopped at:", *rows] if rows else []),
-        CONTINUE,
-    ]
+    rows = [f"  {host_list(hosts, width // 2)}: {stopped_at}" for stopped_at, hosts in groups.items()]
+    stop_lines = ["Stopped at:", *rows] if rows else []
+    return ["", *stop_lines, CONTINUE]  # CONTINUE is the advice to run the command again
 
 
 def _colour_red(text: str) -> str:

@@ -27,12 +27,12 @@ if TYPE_CHECKING:
 
 def format_killed_tasks(tasks: Iterable[Task]) -> Iterator[str]:
     """Yield a line for each app, pod or other framework whose tasks will be killed, with their number and hosts."""
-    hosts = defaultdict(list)
+    task_hosts_by_owner = defaultdict(list)
     for task in tasks:
-        hosts[task.app or task.framework or "other frameworks"].append(task.host)
-    for owner, names in sorted(hosts.items()):
-        where = host_list(list(dict.fromkeys(names)), 60)
-        yield printable(f"  {owner}: {plural(len(names), 'task')} on {where} will be killed")
+        task_hosts_by_owner[task.app or task.framework or "other frameworks"].append(task.host)
+    for owner, task_hosts in sorted(task_hosts_by_owner.items()):
+        where = host_list(list(dict.fromkeys(task_hosts)), 60)
+        yield printable(f"  {owner}: {plural(len(task_hosts), 'task')} on {where} will be killed")
 
 
 def format_deleted_volumes(holdings: Sequence[Holdings]) -> Iterator[str]:
@@ -131,7 +131,7 @@ def format_byte_size(count: int) -> str:
     for unit, size in (("TB", 2**40), ("GB", 2**30), ("MB", 2**20)):
         if count >= size:
             return f"{count / size:.1f} {unit}"
-    return f"{-(-count // 1024)} kB"
+    return f"{-(-count // 1024)} kB"  # an integer division that rounds up
 
 
 def build_volume_document(volume: StoredVolume) -> dict[str, object]:

@@ -29,7 +29,7 @@ def show_transfer_progress(title: str, expected: int | None) -> Iterator[Callabl
     is_terminal = sys.stderr.isatty()
     began = last_shown_at = time.monotonic()
 
-    def show(size: int) -> None:
+    def show(transferred_bytes: int) -> None:
         nonlocal last_shown_at
         now = time.monotonic()
         if now - last_shown_at < (REDRAW_SECONDS if is_terminal else LINE_SECONDS):
@@ -37,9 +37,8 @@ def show_transfer_progress(title: str, expected: int | None) -> Iterator[Callabl
         last_shown_at = now
 
         total = f" of about {format_byte_size(expected)}" if expected else ""
-        line = printable(
-            f"  {title}: {format_byte_size(size)}{total}, {format_byte_size(round(size / (now - began)))}/s"
-        )
+        speed = format_byte_size(round(transferred_bytes / (now - began)))
+        line = printable(f"  {title}: {format_byte_size(transferred_bytes)}{total}, {speed}/s")
         _write(START_OVER + line if is_terminal else f"{line}\n")
 
     try:

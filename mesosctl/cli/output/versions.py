@@ -47,22 +47,25 @@ def format_current_versions(cluster: Cluster, hosts: Sequence[HostStatus]) -> It
     If the hosts differ, the line lists each version with its hosts. A Mesos version that runs in several builds is
     shown by its releases instead.
     """
-    releases = {host.host: (host.version, host.release) for host in hosts if host.version}
-    build_counts = Counter(version for version, _ in set(releases.values()))
+    builds = {host.host: _Build(host.version, host.release) for host in hosts if host.version}
+    builds_per_version = Counter(build.version for build in set(builds.values()))
     versions = {
-        name: release if build_counts[version] > 1 else version for name, (version, release) in releases.items()
+        name: build.release if builds_per_version[build.version] > 1 else build.version
+        for name, build in builds.items()
     }
     if versions and cluster.mesos_kind is MesosKind.BUNDLED:
         yield f"Version of Mesos: bundled runtime {versions_text(versions)} (Mesos 1.x API)"
     elif versions:
         yield f"Version of Mesos: {versions_text(versions)}"
 
+    # `standings` has what each of a host's services reports about itself.
     servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
-    if zookeeper_versions := {
+    zookeeper_versions = {
         name: server.version
         for name, server in servers.items()
         if isinstance(server, ZooKeeperMember) and server.version
-    }:
+    }
+    if zookeeper_versions:
         yield f"Version of ZooKeeper: {versions_text(zookeeper_versions)}"
 
 
@@ -96,9 +99,11 @@ def find_new_zookeeper_versions(cluster: Cluster, plan: Report) -> dict[str, str
 
     If the file name contains no version, the whole name is used.
     """
-    file = (cluster.zookeeper.tarball or get_pinned_tarball(cluster)).location.rpartition("/")[2]
-    version = re.search(r"\d+(\.\d+)+", file)
-    return dict.fromkeys(_find_pending_subjects(plan, f"archive {HOME}"), version[0] if version else file)
+    tarball = cluster.zookeeper.tarball or get_pinned_tarball(cluster)
+    file_name = tarball.location.rpartition("/")[2]
+    version = re.search(r"\d+(\.\d+)+", file_name)
+    hosts = _find_pending_subjects(plan, f"archive {HOME}")  # HOME is the directory in which ZooKeeper is installed
+    return dict.fromkeys(hosts, version[0] if version else file_name)
 
 
 def format_rollback_changes(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str]:
@@ -189,7 +194,8 @@ def _format_change(what: str, old: Mapping[str, str], new: Mapping[str, str]) ->
 
 def describe_canary_failure(failure: CanaryFailure, command: str) -> str:
     """Return what state the cluster is in after an upgrade failed on its canaries, and what to do next."""
-    names, again = host_list(failure.canaries, 60), f"fix the cause above, and run mesosctl {command} again"
+    names = host_list(failure.canaries, 60)
+    again = f"fix the cause above, and run mesosctl {command} again"
     if failure.not_restored:
         return f"{host_list(failure.not_restored, 60)} could not be rolled back. Next: mesosctl rollback"
     if failure.ahead:

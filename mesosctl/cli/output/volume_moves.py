@@ -62,8 +62,10 @@ def _format_move(plan: Departure, move: VolumeMove) -> Iterator[str]:
     `move.is_copied` means that an interrupted run has already copied the volumes.
     """
     verb = "has been copied" if move.is_copied else "will move"
-    for volume in (volume for agent in plan.holdings for volume in agent.volumes if volume.id in move.volumes):
-        yield f"  {describe_volume(volume)} {verb} to {printable(move.to)}"
+    host_volumes = (volume for agent in plan.holdings for volume in agent.volumes)
+    for volume in host_volumes:
+        if volume.id in move.volumes:
+            yield f"  {describe_volume(volume)} {verb} to {printable(move.to)}"
 
     if move.is_suspended:
         yield "    its instance will stay suspended"

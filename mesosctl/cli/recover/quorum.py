@@ -85,13 +85,13 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
 
     def show_outcome(self, plan: Rebuild, outcome: Outcome) -> None:
         """Print the new number of ZooKeeper servers and, if it is below three, how to add more."""
-        servers = len(plan.after.with_role(Role.ZOOKEEPER))
-        echo(f"\nZooKeeper has a quorum again, with {plural(servers, 'server')}. Next: mesosctl status")
-        if servers < 3:
+        server_count = len(plan.after.with_role(Role.ZOOKEEPER))
+        echo(f"\nZooKeeper has a quorum again, with {plural(server_count, 'server')}. Next: mesosctl status")
+        if server_count < 3:
             # A new server needs an id that was never used. An inventory that lists its hosts by role (`has_lists`) has
             # no ZooKeeper ids, so it needs no advice about them.
-            highest_id = learned.next_zookeeper_id(self.cluster) - 1
-            id_advice = "" if self.cluster.origins.has_lists else f", each with a zookeeper_id above {highest_id}"
+            highest_used_id = learned.next_zookeeper_id(self.cluster) - 1
+            id_advice = "" if self.cluster.origins.has_lists else f", each with a zookeeper_id above {highest_used_id}"
             echo(
                 "None of them may fail. To get back to three, give further hosts the roles zookeeper, master and "
                 "marathon\n"

@@ -161,8 +161,8 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
 def _suggest_next_command(plan: BootstrapPlan, outcome: Upgraded) -> str:
     """Return the command to run after a bootstrap that has changed something."""
     # Services that are enabled but not started belong to a cluster that does not run yet.
-    is_idle = any(result.actions == {Action.ENABLE} for _, result in outcome.report.results())
-    command = "mesosctl start-cluster" if is_idle else "mesosctl status"
+    awaits_start = any(result.actions == {Action.ENABLE} for _, result in outcome.report.results())
+    command = "mesosctl start-cluster" if awaits_start else "mesosctl status"
 
     can_roll_back = plan.upgrade and not plan.upgrade.other_changes
     return f"{command}; mesosctl rollback restores the previous version" if can_roll_back else command
@@ -180,7 +180,7 @@ def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
 
     # The JSON or YAML document of --output has no versions, so `always=True` prints these lines with --output too.
     echo("\nThis changes the version. The previous one will be kept for `mesosctl rollback`.", wrap=True, always=True)
-    for line in versions.format_upgrade_changes(cluster, plan.report, upgrade.before, {}):
+    for line in versions.format_upgrade_changes(cluster, plan.report, statuses=upgrade.before, packages={}):
         echo(line, wrap=True, always=True)
     if upgrade.finalizes_earlier:
         echo(versions.FINALIZES_EARLIER, wrap=True, always=True)

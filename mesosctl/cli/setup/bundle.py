@@ -195,7 +195,8 @@ class Ticker:
             size = f": {max(arrived, 0) / 1e6:.0f} of {total / 1e6:.0f} MB" if total else ""
             echo(f"\r\033[K{what}{size} …", nl=False, err=True)
         elif what != self._last:
-            echo(f"{what}{f' ({total / 1e6:.0f} MB)' if total else ''} …", err=True)
+            size = f" ({total / 1e6:.0f} MB)" if total else ""
+            echo(f"{what}{size} …", err=True)
         self._last = what
 
     def end(self) -> None:
@@ -248,7 +249,8 @@ def _describe_bundle(offline_bundle: OfflineBundle) -> Iterator[str]:
         yield from _format_component_packages(system)
 
     for runtime in manifest.runtimes:
-        python, size = f"{runtime.python[0]}.{runtime.python[1]}", _format_total_size([manifest.files[runtime.file]])
+        python = f"{runtime.python[0]}.{runtime.python[1]}"
+        size = _format_total_size([manifest.files[runtime.file]])
         yield f"  Mesos and Marathon of mesosctl {runtime.version} for Python {python}, {size}"
     for name, file in manifest.files.items():
         if name.startswith("tarballs/"):

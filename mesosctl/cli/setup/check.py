@@ -36,6 +36,9 @@ from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.support.text import host_list, plural
 
 COLOURS = {Severity.OK: "green", Severity.WARNING: "yellow", Severity.ERROR: "red"}
+_TEXT_COLUMN = 25
+"""Where the text of a row begins, after the columns for the severity and the check's id."""
+_HANGING_INDENT = _TEXT_COLUMN + 2
 
 
 @click.command(short_help="Run preflight checks on the hosts; changes nothing.")
@@ -52,7 +55,7 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     a check. With --fix, --dry-run only shows the repairs.
     """
     session = Session(inventory, options, bundle=bundle)
-    session.catch_up()
+    session.catch_up()  # learn the changes that other control machines have made to the cluster
     if fix and not (yes or dry_run):
         require_operator()
 
@@ -98,14 +101,14 @@ def _make_document(session: Session, findings: Sequence[Problem]) -> dict[str, o
     }
 
 
-def _as_finding(result: Problem) -> dict[str, str]:
+def _as_finding(finding: Problem) -> dict[str, str]:
     return {
-        "check": get_check_id(result),
-        "host": result.hosts[0] if result.hosts else "",
-        "severity": result.severity,
-        "message": result.text,
-        "fix": result.fix,
-        "refusal": "" if result.id in CHECKS else result.id,
+        "check": get_check_id(finding),
+        "host": finding.hosts[0] if finding.hosts else "",
+        "severity": finding.severity,
+        "message": finding.text,
+        "fix": finding.fix,
+        "refusal": "" if finding.id in CHECKS else finding.id,
     }
 
 
@@ -138,17 +141,17 @@ def _format_findings(findings: Sequence[Problem], width: int, *, verbose: bool) 
         # The check "proxy-notes" never fails, so without its messages it would show nothing of use.
         shows_passed_messages = verbose or check_id == "proxy-notes"
         if passed and not shows_passed_messages:
-            yield _format_row(
-                Severity.OK, check_id, host_list(_list_affected_hosts(passed), width - 27) or "the cluster"
-            )
+            hosts = host_list(_list_affected_hosts(passed), width - _HANGING_INDENT)
+            yield _format_row(Severity.OK, check_id, hosts or "the cluster")
 
         for finding in merge_problems(check_findings):
             if finding.severity is Severity.OK and not shows_passed_messages:
                 continue
             where = host_list(finding.hosts, width // 2) or "the cluster"
             yield from _wrap_after_prefix(_format_row(finding.severity, check_id, f"{where}: "), finding.text, width)
-            for number, line in enumerate(finding.fix.splitlines()):
-                yield from _wrap_after_prefix(" " * 25 + ("  " if number else "→ "), line, width)
+            for index, line in enumerate(finding.fix.splitlines()):
+                marker = "→ " if index == 0 else "  "
+                yield from _wrap_after_prefix(" " * _TEXT_COLUMN + marker, line, width)
 
 
 def _format_row(severity: Severity, check_id: str, text: str) -> str:
@@ -157,9 +160,9 @@ def _format_row(severity: Severity, check_id: str, text: str) -> str:
 
 def _wrap_after_prefix(head: str, text: str, width: int) -> list[str]:
     """Return `head` followed by `text`, wrapped to `width` with a hanging indent. `head` may contain colour codes."""
-    indent = " " * 27
-    head_width = len(click.unstyle(head))
-    lines = textwrap.wrap(" " * head_width + text, max(width, 60), subsequent_indent=indent, drop_whitespace=True) or [
-        ""
-    ]
-    return [head + lines[0].strip(), *lines[1:]]
+    # Wrap with spaces in place of the head, because textwrap would count the colour codes as characters.
+    placeholder = " " * len(click.unstyle(head))
+    indent = " " * _HANGING_INDENT
+    lines = textwrap.wrap(placeholder + text, max(width, 60), subsequent_indent=indent, drop_whitespace=True)
+    first, *rest = lines or [""]
+    return [head + first.strip(), *rest]

@@ -43,20 +43,19 @@ def list_(inventory: Path, limit: tuple[str, ...], output: str) -> None:
     from mesosctl.transport.host_key_scan import list_stored_keys
 
     cluster = load_inventory(inventory, require_secrets=False)
-    findings = list_stored_keys(cluster, parse(limit, cluster).hosts)
-    render(
-        findings, output, text=_print_stored_keys, document=lambda findings: list(map(_make_server_document, findings))
-    )
+    selected_hosts = parse(limit, cluster).hosts
+    scans = list_stored_keys(cluster, selected_hosts)
+    render(scans, output, text=_print_stored_keys, document=lambda scans: list(map(_make_server_document, scans)))
 
 
-def _print_stored_keys(findings: Sequence[HostKeyScan]) -> None:
+def _print_stored_keys(scans: Sequence[HostKeyScan]) -> None:
     """Print a table with a row for each stored key, and one for each server that has none."""
     rows = []
-    for finding in findings:
-        place = (finding.host, f"{finding.address}:{finding.port}")
-        rows += [(*place, key.type, key.fingerprint, key.source) for key in finding.stored]
-        if not finding.stored:
-            rows.append((*place, "-", "-", "unknown"))
+    for scan in scans:
+        server_columns = (scan.host, f"{scan.address}:{scan.port}")
+        rows += [(*server_columns, key.type, key.fingerprint, key.source) for key in scan.stored]
+        if not scan.stored:
+            rows.append((*server_columns, "-", "-", "unknown"))
     # On a narrow terminal, each row continues on a second line from the fingerprint (column 3).
     print_table([("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "FROM"), *rows], fold=3)
 
@@ -127,24 +126,24 @@ def _make_trust_document(plan: TrustPlan) -> list[dict[str, Any]]:
     return [_make_server_document(decision.server) | {"trusted": decision.is_trusted} for decision in plan.decisions]
 
 
-def _make_server_document(finding: HostKeyScan) -> dict[str, Any]:
+def _make_server_document(scan: HostKeyScan) -> dict[str, Any]:
     """Return the JSON object for one server: its address, the key that it presented, its stored keys, and any error."""
     document: dict[str, Any] = {
-        "host": finding.host,
-        "address": finding.address,
-        "port": finding.port,
-        "state": str(finding.state),
-        "shown": finding.key and {"type": finding.key.type, "fingerprint": finding.key.fingerprint},
+        "host": scan.host,
+        "address": scan.address,
+        "port": scan.port,
+        "state": str(scan.state),
+        "shown": scan.key and {"type": scan.key.type, "fingerprint": scan.key.fingerprint},
         "stored": [
             {"type": key.type, "fingerprint": key.fingerprint, "key": key.text, "from": key.source}
-            for key in finding.stored
+            for key in scan.stored
         ],
     }
 
-    if finding.problem:
+    if scan.problem:
         document["problem"] = {
-            "cause": finding.problem.cause,
-            "message": finding.problem.what,
-            "fix": finding.problem.fix,
+            "cause": scan.problem.cause,
+            "message": scan.problem.what,
+            "fix": scan.problem.fix,
         }
     return document
