@@ -1,7 +1,10 @@
 """The isolators that need no cgroups: resource limits, privileges, DNS configuration, volumes and pid namespaces.
 
 They apply to tasks that run as plain processes. Each one's `prepare` returns settings, such as a list of mounts, that
-are applied to the container's first process before it runs (see `base.Isolator`).
+are applied to the container's first process before it runs (see `base.Isolator`). Its argument `held`, the CPUs, memory
+and disk that the container holds, is not needed by any isolator here.
+
+A prefix such as "posix/rlimits:" in a class's docstring is the name of the equivalent isolator in Apache Mesos.
 """
 
 from __future__ import annotations
@@ -53,7 +56,10 @@ def _convert_rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
 
 
 class PrivilegesIsolator(Isolator):
-    """Sets `no_new_privileges` for the tasks of `--confined_users`. `NestedContainers` does the same within pods."""
+    """Keeps the tasks of the users in `--confined_users` from gaining privileges, for example through setuid programs.
+
+    `confines` returns whether a user is one of them. `NestedContainers` does the same for the containers of a pod.
+    """
 
     def __init__(self, confines: Callable[[str | None], bool]) -> None:
         self._confines = confines
@@ -63,10 +69,11 @@ class PrivilegesIsolator(Isolator):
 
 
 class NamesIsolator(Isolator):
-    """Lets a container resolve the cluster's DNS names, by mounting the names service's file over /etc/resolv.conf.
+    """Lets a container resolve the cluster's DNS names, by mounting a file of mesos-names over /etc/resolv.conf.
 
-    It also mounts the folder of that service, which marks the container's mount namespace. The service keeps its file
-    mounted in all marked namespaces.
+    mesos-names is the host's DNS service, and the module `published` has the paths of the files that it writes. Their
+    folder is also mounted onto itself. By that mount, the service recognizes the mount namespaces of tasks, in which it
+    keeps its resolv.conf mounted.
     """
 
     _folder = Path(published.RUN_DIR, published.FOLDER)
@@ -75,6 +82,7 @@ class NamesIsolator(Isolator):
         if os.geteuid() != 0 or not self._folder.exists():
             return {}
         mounts = [Mount(str(self._folder), str(self._folder), read_only=True)]
+        # The file `SERVING` exists only while the service answers DNS queries.
         if (self._folder / published.SERVING).exists() and os.path.exists(published.RESOLV_CONF):
             mounts.append(Mount(str(self._folder / published.HOST_FILE), published.RESOLV_CONF, read_only=True))
         return {"mounts": tuple(mounts)}
@@ -87,7 +95,7 @@ class VolumesIsolator(Isolator):
         self._secrets = secrets
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
-        """Create the symbolic links for a container's volumes, and return the bind mounts for the others.
+        """Create a symbolic link for each volume that needs no mount, and return the bind mounts for the other volumes.
 
         A link is enough for a secret inside the sandbox, and for a second path to a persistent volume. Everything else
         is mounted, which needs an agent that runs as root.
@@ -195,7 +203,10 @@ def _create_owned_directory(sandbox: Path, path: Path) -> None:
 
 
 def _resolve_within_sandbox(sandbox: Path, path: Path) -> Path:
-    """Resolve the symbolic links in a path below the sandbox. Raises ValueError if they lead out of the sandbox."""
+    """Resolve the symbolic links in the part of `path` that is below the sandbox, and keep those in `sandbox` itself.
+
+    Raises ValueError if a link leads out of the sandbox.
+    """
     return sandbox / path.resolve().relative_to(sandbox.resolve())
 
 

@@ -16,6 +16,7 @@ from mesosctl.runtime.atomic_files import write_atomically
 log = logging.getLogger(__name__)
 
 UNITS = Path("/run/systemd/system")
+"""The directory for systemd's temporary unit files. It exists only if the host runs systemd."""
 _UNIT = """\
 # Written by mesos-agent.
 [Unit]
@@ -35,14 +36,16 @@ TasksAccounting=yes
 def slice_name(cgroups_root: str) -> str:
     """Return the name of the slice, which is derived from the flag `cgroups_root`.
 
-    Special characters become underscores. For systemd, a dash would make it the child of another slice.
+    Special characters become underscores. That includes dashes, because systemd treats `a-b.slice` as a child of
+    `a.slice`.
     """
     return re.sub(r"[^A-Za-z0-9]", "_", cgroups_root.strip("/")) + ".slice"
 
 
 def declare_slice(name: str) -> None:
-    """Write the slice's unit file, which systemd reads when Docker first asks for the slice. A failure is only
-    logged.
+    """Write the slice's unit file. A failure is only logged.
+
+    systemd reads the file when Docker first asks for the slice.
     """
     if not UNITS.is_dir():
         return

@@ -71,9 +71,10 @@ class ExecutorDrivers:
         requires_tokens: bool = False,
         audit: AuditLog | None = None,
     ) -> None:
-        """With `requires_tokens`, each executor must address the agent by a secret libprocess name.
+        """With `requires_tokens`, each executor must prove who it is by the name under which it addresses the agent.
 
-        The agent has a different name for each executor, so the name proves who sent a message.
+        That name is the `name` in the agent's address `name@ip:port`. `tokens` derives a different, secret name for
+        each executor's container.
         """
         self._agent = agent
         self._api = api
@@ -98,6 +99,7 @@ class ExecutorDrivers:
         Messages wait here until the agent has recovered and `start` has been called.
         """
         await self._recovered.wait()
+        # Build the encoders for the agent's answers in a thread now, so that sending does not block the event loop.
         for sent_type in _SENT_TYPES:
             await prepare_codec(sent_type, MediaType.PROTOBUF)
 
@@ -145,6 +147,7 @@ class ExecutorDrivers:
         framework, executor = self._api.find_executor(call)
         self._authenticate(message, executor)
 
+        # The callback is needed to connect, but the stream exists only afterwards. This list gets the stream then.
         opened: list[ExecutorLink] = []
 
         def on_disconnect() -> None:
@@ -179,9 +182,9 @@ class ExecutorDrivers:
         self._api.perform_call(framework, executor, call)
 
     def _authenticate(self, message: Incoming, executor: ExecutorRecord) -> None:
-        """Check that the sender used the executor's secret name for the agent, if tokens are required.
+        """If tokens are required, check that the message is addressed to the name that only this executor was told.
 
-        Otherwise write an audit record and raise Refusal (403).
+        If it is not, write an audit record and raise Refusal (403).
         """
         if self._requires_tokens and message.receiver != get_agent_process_name(self._tokens, executor.container_id):
             self._audit.record(None, message.peer, message.name, executor.id, "refused")
@@ -202,7 +205,8 @@ class ExecutorDrivers:
     async def _connect(self, to: Pid, process: str, ended: Callable[[], None], *, secure: bool) -> Link:
         """Open a connection to the executor at `to`. Raises OSError.
 
-        `process` is the libprocess name under which the agent sends. `ended` is called when the connection closes.
+        `agent_name` is the libprocess name under which the agent sends. `on_disconnect` is called when the connection
+        closes.
         """
         own = f"{process}@{format_host_and_port(self._address.ip, self._address.port)}"
         if secure and self._tls:

@@ -43,11 +43,13 @@ KEEP_STATUS = ("/bin/sh", "-c", _KEEP_STATUS, "sh")
 """The wrapper shell. It runs the command that is appended to these arguments, and writes the exit status to file
 descriptor 0, which the agent has opened on the status file.
 
-If the shell is a subreaper, it inherits the command's orphans. It kills them when the command has exited. If the shell
-has received SIGTERM, it waits for them instead.
+The agent may make the shell a subreaper, so that the command's orphans become the shell's children. The script's
+`while` loop then kills these children (`$_rest`) after the command has exited, in at most 100 rounds. If the shell has
+received SIGTERM, the loop waits for them instead. The first `trap` lets the shell survive signals that are meant for
+the command.
 """
 _SIGNALLED = 128
-"""A shell reports a command that was killed by a signal as this number plus the signal's."""
+"""If a command was killed by signal N, a shell reports the exit code 128 + N."""
 
 
 class ContainerRecord(msgspec.Struct, frozen=True):
@@ -59,11 +61,15 @@ class ContainerRecord(msgspec.Struct, frozen=True):
     environment: dict[str, str] = field(name="environment")
     pid: int = field(name="pid")
     started: int | None = field(name="started")
-    """When the process started (see `start_time`). It tells the process from a later one with the same pid."""
+    """When the process started, in clock ticks since boot. This tells the process from a later one with the same
+    pid.
+    """
     is_attachable: bool = field(name="is_attachable")
-    """Whether its input and output went through the agent that started it."""
+    """Whether clients could attach to the container, so that its input and output went through the agent."""
     is_forking: bool = field(name="is_forking")
-    """Whether the command runs as a child of the process `pid`. See `ContainerEntry`."""
+    """Whether the command runs as a child of the process `pid`, as it does after `nsenter` has entered a PID
+    namespace.
+    """
 
 
 class NestedCheckpoint:
@@ -91,6 +97,7 @@ class NestedCheckpoint:
     def read_status(self, name: str) -> int | None:
         """Return the exit status that the wrapper shell wrote, encoded as by waitpid(2), or None if it wrote none."""
         try:
+            # The file holds an exit code, which waitpid(2) encodes in the second byte.
             return unwrap_status(int(self._status_path(name).read_text()) << 8)
         except (OSError, ValueError):
             return None

@@ -7,7 +7,10 @@ environment. Containers that have exited are remembered until a client removes t
 
 The "first process" of a container is the one that the agent started, but the container also includes all descendants of
 that process. To keep track of them, the agent puts them in a control group of their own. If it cannot create one, a
-wrapper shell (`KEEP_STATUS`) runs the command and acts as their subreaper.
+wrapper shell (`KEEP_STATUS`) runs the command and acts as their subreaper, which means that it adopts the orphans.
+
+A container is "attachable" if API clients can connect to its input and output, which a `Switchboard` in the agent then
+relays.
 """
 
 from __future__ import annotations
@@ -83,7 +86,7 @@ class Surroundings:
     user: str | None
     environment: Mapping[str, str]
     inside: int | None = None
-    """The pid of a process in the parent container, whose namespaces a new process joins."""
+    """The pid of a process in the parent container. A new process joins the namespaces of that process."""
     outlives: bool = False
     """Whether the container keeps running while the agent is down."""
 
@@ -98,9 +101,13 @@ class NestedContainer:
     switchboard: Switchboard | None
     """Relays the input and output. None if clients cannot attach to the container."""
     is_forking: bool = False
-    """Whether the command runs as a child of the first process. See `ContainerEntry`."""
+    """Whether the command runs as a child of the first process, as it does after `nsenter` entered a PID namespace."""
     started: int | None = None
-    """When the first process started (see `start_time`). It is set only for containers recovered after a restart."""
+    """When the first process started, in clock ticks since boot.
+
+    It is set only for containers that were recovered after a restart. So None means that the first process is a child
+    of this agent.
+    """
     is_wrapped: bool = False
     """Whether the first process is the wrapper shell `KEEP_STATUS`."""
     is_stopping: bool = False
@@ -188,8 +195,8 @@ class NestedContainers:
     ) -> bool:
         """Create a container's sandbox, fetch its URIs and start its command. Return False if it already exists.
 
-        `held` gives the container resource limits of its own. Without it, the container shares its parent's. Raises
-        NotFoundError if the parent is not running, and LaunchError if the launch fails.
+        `held` has the CPUs and memory for a container with resource limits of its own. Without it, the container shares
+        its parent's limits. Raises NotFoundError if the parent is not running, and LaunchError if the launch fails.
         """
         if "/" in container_id.value or container_id.value in ("", ".", ".."):
             raise LaunchError(f"'{container_id.value}' cannot be used as a directory name")
@@ -226,8 +233,8 @@ class NestedContainers:
     def recover(self, roots: Collection[str]) -> None:
         """Take over the containers that were checkpointed before the agent restarted.
 
-        `roots` are the ids of the outermost containers that are still running. Containers outside of them are killed.
-        So are attachable containers, whose input and output went through the previous agent.
+        `roots` are the ids of the executors' containers that are still running. A container that is not nested in one
+        of these is killed. So is an attachable container, because its input and output went through the previous agent.
         """
         for record in self._checkpoint.read_all():
             surroundings = Surroundings(record.directory, record.user, record.environment, outlives=True)
@@ -281,7 +288,7 @@ class NestedContainers:
         return await asyncio.shield(self.find(container_id).ended)
 
     def kill(self, container_id: ContainerID, number: int = signal.SIGKILL) -> None:
-        """Send a signal to all processes of a container. Raises NotFoundError."""
+        """Send the signal `number` to all processes of a container. Raises NotFoundError."""
         container = self.find(container_id)
         if container.ended.done():
             return
@@ -293,6 +300,8 @@ class NestedContainers:
 
         cgroup_pids = self._groups.processes(container_id)
         container.is_stopping = number == signal.SIGTERM and cgroup_pids is not None
+        # `signal_all` takes a process group, or None, and further pids. Without a control group, `find_members` finds
+        # the processes by their Unix session.
         if container.is_forking:
             # The first process only waits for the command, so the signal goes to the other processes.
             signal_all(None, (cgroup_pids or find_members(container.pid)) - {container.pid}, number)
@@ -385,6 +394,7 @@ class NestedContainers:
         directory = Path(parent.directory if parent else self._work_dir, CONTAINERS, container_id.value)
 
         outermost = self._find_trusted_root(container_id)
+        # Create the directory. The path that this yields stays valid even if a task replaces the directory.
         with directory_within(outermost, directory, user) as opened:
             for output in ("stdout", "stderr"):
                 open_output(str(opened), output, user).close()
@@ -421,6 +431,7 @@ class NestedContainers:
         )
         is_wrapped = surroundings.outlives or needs_subreaper
         if is_wrapped:
+            # `arguments[0]` is the program's name. A wrapper is given `executable` in its place, here and below.
             executable, arguments = KEEP_STATUS[0], [*KEEP_STATUS, executable, *arguments[1:]]
 
         inside, user = surroundings.inside, surroundings.user
@@ -537,11 +548,12 @@ class NestedContainers:
     def _clean_up(self) -> None:
         """Kill what is left of the containers that have exited, reap their first processes, and publish their statuses.
 
-        Killing must come before reaping. The leftovers are found by session id, which is the pid of the first process,
-        and that pid cannot be reused until the process has been reaped.
+        Killing must come before reaping. The leftovers are found by the id of their Unix session, which is the pid of
+        the first process, and that pid cannot be reused until the process has been reaped.
         """
         exited, self._awaiting_cleanup = self._awaiting_cleanup, []
-        # A recovered container's process is not our child, so its pid may already have been reused.
+        # A recovered container (`started` is set) has a first process that is not our child. Skip it if its pid has
+        # already been reused, which shows in a different start time.
         session_leaders = [
             container.pid
             for container in exited
@@ -560,7 +572,10 @@ class NestedContainers:
 
 
 def _open_output(outermost: str, surroundings: Surroundings, name: str) -> BinaryIO:
-    """Open the file "stdout" or "stderr" in a container's sandbox. Raises OSError and LookupError."""
+    """Open the file "stdout" or "stderr" in a container's sandbox. Raises OSError and LookupError.
+
+    `trusted_root` is an ancestor directory of the sandbox that no task can replace.
+    """
     with directory_within(outermost, Path(surroundings.directory)) as directory:
         return open_output(str(directory), name, surroundings.user)
 

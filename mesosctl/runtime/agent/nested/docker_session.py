@@ -28,6 +28,7 @@ log = logging.getLogger(__name__)
 _CHUNK_BYTES = 64 * 1024
 _POLL_SECONDS = 0.05
 _START_TRIES = 600
+"""How often to ask the engine for the pid of a command that is still starting."""
 _Type = ProcessIO.Data.Type
 
 
@@ -115,13 +116,15 @@ class DockerSession(AttachableIO):
         else:
             return
 
-        # If the agent runs in another PID namespace than the engine, the pid belongs to an unrelated process. So only
-        # processes in the container's control group are signalled.
+        # `find_members` returns the processes in the command's Unix session, and their descendants. If the agent runs
+        # in another PID namespace than the engine, the pid belongs to an unrelated process. So only processes in the
+        # container's control group are signalled.
         pids = [
             pid for pid in find_members(exec_info["Pid"]) if exec_info["ContainerID"] in _read_proc_file(pid, "cgroup")
         ]
+
         denied_pids = []
-        # The command's own process comes first.
+        # The key is False only for the command's own process, which therefore comes first.
         for pid in sorted(pids, key=exec_info["Pid"].__ne__):
             try:
                 os.kill(pid, number)
@@ -149,7 +152,8 @@ class DockerSession(AttachableIO):
 
             while (exec_info := await self._engine.inspect_exec(self._id)) and exec_info["ExitCode"] is None:
                 await asyncio.sleep(_POLL_SECONDS)
-            # If the engine no longer knows the command, it was killed together with its container.
+            # Encode the status as waitpid(2) does: an exit code in the second byte, a signal in the first. If the
+            # engine no longer knows the command, it was killed together with its container.
             status = exec_info["ExitCode"] << 8 if exec_info else signal.SIGKILL.value
         finally:
             self._writer.close()

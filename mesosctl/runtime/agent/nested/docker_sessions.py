@@ -23,7 +23,7 @@ _CLOSE_SECONDS = 5.0
 
 
 class DockerSessions:
-    """The sessions in Docker containers, indexed by the full names of their container ids.
+    """The sessions in Docker containers, indexed by full name: the ids of a session's parents and its own, with dots.
 
     The methods mirror those of `NestedContainers` and raise the same errors.
     """
@@ -87,5 +87,5 @@ class DockerSessions:
                 await asyncio.gather(*(session.close() for session in running), return_exceptions=True)
 
     def forget_within(self, root: str) -> None:
-        """Forget the sessions of a container that has ended."""
+        """Forget the sessions in the Docker container with the Mesos id `root`, which has ended."""
         self._sessions = {name: session for name, session in self._sessions.items() if not name.startswith(f"{root}.")}

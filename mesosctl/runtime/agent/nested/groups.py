@@ -21,7 +21,11 @@ class NestedGroups:
         self._isolators = isolators
 
     def create(self, container_id: ContainerID, held: Holding | None) -> None:
-        """Create the groups of a container, with limits of its own if `held` is given. Raises OSError."""
+        """Create the groups of a container. Raises OSError.
+
+        `held` has the CPUs and memory for a container with limits of its own, and is None for one that shares its
+        parent's limits.
+        """
         for isolator in self._isolators:
             isolator.prepare_nested(_make_group_name(container_id), held)
 

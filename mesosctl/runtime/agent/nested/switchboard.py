@@ -21,7 +21,7 @@ from mesosctl.runtime.protocol.containers import TTYInfo
 
 _CHUNK_BYTES = 64 * 1024
 _MAX_BUFFERED_RECORDS = 64
-"""The most records that are buffered for a client."""
+"""How many chunks of output ("records") are buffered for a client at most."""
 END_OF_INPUT = b"\x04"
 """Ctrl-D, at which a terminal reports the end of input."""
 
@@ -53,6 +53,7 @@ class AttachableIO(ABC):
         self.input_taken = False
         """Whether a client is attached to the input. Only one may be at a time."""
         self._client_queues: set[asyncio.Queue[ProcessIO | None]] = set()
+        # This queue collects the output until the first client attaches and takes it over. It is None afterwards.
         self._first_client_queue: asyncio.Queue[ProcessIO | None] | None = asyncio.Queue(_MAX_BUFFERED_RECORDS)
         self._client_queues.add(self._first_client_queue)
         self._finished = False
@@ -93,7 +94,8 @@ class AttachableIO(ABC):
     async def _deliver(self, record: ProcessIO | None) -> None:
         """Put a record into every client's queue, waiting while a queue is full. None marks the end of the output."""
         for queue in list(self._client_queues):
-            # Nobody reads this queue yet, so drop the oldest record instead of blocking the container.
+            # If the first client has not attached, nobody reads its queue. Drop the oldest record instead of blocking
+            # the container.
             if queue is self._first_client_queue and queue.full():
                 queue.get_nowait()
             await queue.put(record)
@@ -105,8 +107,8 @@ class Switchboard(AttachableIO):
     def __init__(self, tty: TTYInfo | None, user: str | None, keep: Callable[[str], BinaryIO] | None) -> None:
         """Open a terminal if `tty` is given, otherwise pipes, and start to relay the output.
 
-        The terminal is owned by `user`. `keep` opens the file "stdout" or "stderr" in the sandbox, which gets a copy of
-        the output. If it is None, no copy is written. Raises OSError and LookupError.
+        The terminal is owned by `user`. `keep` is a function that opens the file "stdout" or "stderr" in the sandbox,
+        which keeps a copy of the output. If `keep` is None, no copy is written. Raises OSError and LookupError.
         """
         super().__init__(is_terminal=tty is not None)
         self._input_open = True
@@ -157,8 +159,9 @@ class Switchboard(AttachableIO):
             os.close(self._stdin)
 
     async def finish(self) -> None:
-        """Deliver the remaining output and end the clients' streams. Call it when the container's processes are
-        gone.
+        """Deliver the remaining output and end the clients' streams.
+
+        Call this when the container's processes are gone.
         """
         await self._pumps
         if not self.is_terminal:

@@ -30,12 +30,13 @@ def make_volumes(
 ) -> None:
     """Create a link in `sandbox` for each volume in `info`.
 
-    `outermost` is an ancestor directory of the sandbox that no task can replace. `parent` is the parent container's
+    `trusted_root` is an ancestor directory of the sandbox that no task can replace. `parent` is the parent container's
     sandbox. `secrets` maps the `container_path` of each secret volume to its file (see `SecretFiles.write`). Raises
     ValueError, LookupError and OSError.
     """
     if info.type is ContainerInfo.Type.DOCKER:
         raise ValueError("A nested container cannot be of type DOCKER")
+    # Refuse the fields that are not implemented for a nested container, such as that of a pod's task.
     if problem := describe_unsupported_field(info, Place.POD, "container"):
         raise ValueError(problem)
 
@@ -48,12 +49,13 @@ def _link_volume(volume: Volume, target: Path, outermost: str, sandbox: Path, ow
     """Link the volume's `container_path` to `target`, which is created as a directory if it is missing."""
     link = sandbox / _require_within_sandbox(volume.container_path)
     if not target.exists():
-        # Entering the directory creates it.
+        # `directory_within` creates the directory, and makes `owner` its owner.
         with directory_within(outermost, target, owner):
             pass
     if link != target:
         # The target may be a link itself, for example from the parent's sandbox to a persistent volume. The new link
-        # then points directly to the destination, because only the parent's user can pass through that sandbox.
+        # then points directly to the persistent volume, because only the parent's user can pass through the parent's
+        # sandbox.
         link_within(outermost, link, target.resolve() if target.is_symlink() else target)
 
 
