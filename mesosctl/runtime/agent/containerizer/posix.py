@@ -45,14 +45,14 @@ def _convert_rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
         raise ValueError("A resource limit has no valid type")
     assert limit.type is not None
 
-    which = getattr(resource, limit.type.replace("RLMT_", "RLIMIT_"), _RLIMIT_LOCKS)
+    resource_number = getattr(resource, limit.type.replace("RLMT_", "RLIMIT_"), _RLIMIT_LOCKS)
     if (limit.soft is None) != (limit.hard is None):
         raise ValueError(f"{limit.type} needs both a soft and a hard limit, or none for no limit")
     if limit.soft is None or limit.hard is None:
-        return which, resource.RLIM_INFINITY, resource.RLIM_INFINITY
+        return resource_number, resource.RLIM_INFINITY, resource.RLIM_INFINITY
     if limit.soft > limit.hard:
         raise ValueError(f"The soft limit of {limit.type} is above the hard one")
-    return which, limit.soft, limit.hard
+    return resource_number, limit.soft, limit.hard
 
 
 class PrivilegesIsolator(Isolator):
@@ -105,19 +105,19 @@ class VolumesIsolator(Isolator):
             return {}
 
         sandbox = Path(executor.directory)
-        secrets = self._secrets.write(executor.container_id, container, executor.user)
+        secret_files = self._secrets.write(executor.container_id, container, executor.user)
 
         mounts = []
         for volume in container.volumes:
             path = volume.container_path
             if is_secret(volume) and not os.path.isabs(path):
-                link_within(executor.directory, _join_within_sandbox(sandbox, path), secrets[path])
+                link_within(executor.directory, _join_within_sandbox(sandbox, path), secret_files[path])
             elif source := _find_linked_volume(executor, volume):
                 link_within(executor.directory, _join_within_sandbox(sandbox, path), source)
             elif os.geteuid() != 0:
                 raise ValueError("This agent cannot mount volumes, because it does not run as root")
             else:
-                mount_source = Path(secrets[path]) if is_secret(volume) else _prepare_source(volume, sandbox)
+                mount_source = Path(secret_files[path]) if is_secret(volume) else _prepare_source(volume, sandbox)
                 mounts.append(_prepare_mount(volume, mount_source, sandbox))
         return {"mounts": tuple(mounts)}
 

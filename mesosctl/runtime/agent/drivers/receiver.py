@@ -107,35 +107,35 @@ class ExecutorDrivers:
             if (received_type := _RECEIVED_TYPES_BY_NAME.get(message.name)) is None:
                 raise Refusal(404, "Unknown message type")
             await self._handle(message, await read_as(received_type, message.body))
-        except (DecodeError, Refusal) as problem:
-            text = problem.text if isinstance(problem, Refusal) else problem
+        except (DecodeError, Refusal) as error:
+            text = error.text if isinstance(error, Refusal) else error
             log.warning("Ignoring %s from %s: %s", message.name, message.sender, text)
             return False
         return True
 
     async def _handle(self, message: Incoming, decoded: WireMessage) -> None:
         """Translate a decoded message into the equivalent call of the executor API, and carry it out."""
-        types = Call.Type
+        call_types = Call.Type
         match decoded:
             case messages.RegisterExecutorMessage():
-                call = Call(decoded.executor_id, decoded.framework_id, types.SUBSCRIBE, subscribe=Call.Subscribe())
+                call = Call(decoded.executor_id, decoded.framework_id, call_types.SUBSCRIBE, subscribe=Call.Subscribe())
                 await self._subscribe(message, call, again=False)
             case messages.ReregisterExecutorMessage():
                 updates = tuple(Call.Update(_extract_status(update)) for update in decoded.updates)
                 subscribe = Call.Subscribe(decoded.tasks, updates)
-                call = Call(decoded.executor_id, decoded.framework_id, types.SUBSCRIBE, subscribe=subscribe)
+                call = Call(decoded.executor_id, decoded.framework_id, call_types.SUBSCRIBE, subscribe=subscribe)
                 await self._subscribe(message, call, again=True)
             case messages.StatusUpdateMessage(update=update):
                 if update.executor_id is None:
                     raise Refusal(400, "Expecting 'executor_id' to be present")
                 update_call = Call.Update(_extract_status(update))
                 self._perform_call(
-                    message, Call(update.executor_id, update.framework_id, types.UPDATE, update=update_call)
+                    message, Call(update.executor_id, update.framework_id, call_types.UPDATE, update=update_call)
                 )
             case messages.ExecutorToFrameworkMessage():
                 data = Call.Message(decoded.data)
                 self._perform_call(
-                    message, Call(decoded.executor_id, decoded.framework_id, types.MESSAGE, message=data)
+                    message, Call(decoded.executor_id, decoded.framework_id, call_types.MESSAGE, message=data)
                 )
 
     async def _subscribe(self, message: Incoming, call: Call, *, again: bool) -> None:
@@ -148,10 +148,10 @@ class ExecutorDrivers:
         self._authenticate(message, executor)
 
         # The callback is needed to connect, but the stream exists only afterwards. This list gets the stream then.
-        opened: list[ExecutorLink] = []
+        opened_streams: list[ExecutorLink] = []
 
         def on_disconnect() -> None:
-            for stream in opened:
+            for stream in opened_streams:
                 self._streams.forget_stream(executor.container_id, stream)
 
         try:
@@ -163,7 +163,7 @@ class ExecutorDrivers:
         assert call.subscribe
         assert self._agent.info.id  # the agent registers with the master before it launches any executor
         stream = ExecutorLink(link, self._agent.info.id, framework, call.executor_id, again=again)
-        opened.append(stream)
+        opened_streams.append(stream)
         self._streams.open(executor.container_id, stream)
         self._agent.record_executor_address(framework, executor, ExecutorAddress(str(message.sender), message.secure))
         self._agent.on_executor_subscribed(framework, executor, call.subscribe)
@@ -194,24 +194,26 @@ class ExecutorDrivers:
         """Tell an executor that there is a new agent, so that it registers again."""
         assert self._agent.info.id
         try:
-            process = get_agent_process_name(self._tokens, executor.container_id)
-            link = await self._connect(parse_pid(address.pid), process, lambda: None, secure=address.secure)
+            agent_name = get_agent_process_name(self._tokens, executor.container_id)
+            link = await self._connect(parse_pid(address.pid), agent_name, lambda: None, secure=address.secure)
         except (OSError, ValueError) as error:
             log.warning("Cannot connect to executor %s at %s again: %s", executor.id, address.pid, error)
             return
         link.send(messages.ReconnectExecutorMessage(self._agent.info.id))
         link.close()
 
-    async def _connect(self, to: Pid, process: str, ended: Callable[[], None], *, secure: bool) -> Link:
+    async def _connect(self, to: Pid, agent_name: str, on_disconnect: Callable[[], None], *, secure: bool) -> Link:
         """Open a connection to the executor at `to`. Raises OSError.
 
         `agent_name` is the libprocess name under which the agent sends. `on_disconnect` is called when the connection
         closes.
         """
-        own = f"{process}@{format_host_and_port(self._address.ip, self._address.port)}"
+        agent_address = f"{agent_name}@{format_host_and_port(self._address.ip, self._address.port)}"
         if secure and self._tls:
-            return await connect(to, own, ended, self._tls.context, self._tls.name(self._address.hostname))
-        return await connect(to, own, ended)
+            return await connect(
+                to, agent_address, on_disconnect, self._tls.context, self._tls.name(self._address.hostname)
+            )
+        return await connect(to, agent_address, on_disconnect)
 
 
 def _extract_status(update: messages.StatusUpdateContent) -> TaskStatus:

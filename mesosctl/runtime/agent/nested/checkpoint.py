@@ -119,4 +119,6 @@ class NestedCheckpoint:
 def unwrap_status(status: int) -> int:
     """Convert the wrapper shell's wait status into that of the command it ran. Both are encoded as by waitpid(2)."""
     code = os.WEXITSTATUS(status) if os.WIFEXITED(status) else 0
-    return code - _SIGNALLED if _SIGNALLED < code < _SIGNALLED + signal.NSIG else status
+    was_killed = _SIGNALLED < code < _SIGNALLED + signal.NSIG
+    # The wait status of a killed process is the number of the signal.
+    return code - _SIGNALLED if was_killed else status

@@ -138,12 +138,17 @@ def base_environment(sandbox: str, ip: str) -> dict[str, str]:
 def surroundings_of(agent: Agent, ip: str, container_id: str) -> Surroundings | None:
     """Return the directory, user and environment of an executor's container, or None if it is not running."""
     owners = agent.registry.find_container(container_id)
-    if owners is None or owners[1].state is ExecutorState.TERMINATED:
+    if owners is None:
         return None
     framework, executor = owners
+    if executor.state is ExecutorState.TERMINATED:
+        return None
+
     command = executor.info.command
     environment = with_environment(base_environment(executor.directory, ip), command.environment if command else None)
-    return Surroundings(executor.directory, executor.user, environment, executor.pid, framework.info.checkpoint)
+    return Surroundings(
+        executor.directory, executor.user, environment, inside=executor.pid, outlives=framework.info.checkpoint
+    )
 
 
 class NestedContainers:
@@ -393,15 +398,15 @@ class NestedContainers:
         user = command_user or (parent.user if parent else None)
         directory = Path(parent.directory if parent else self._work_dir, CONTAINERS, container_id.value)
 
-        outermost = self._find_trusted_root(container_id)
+        trusted_root = self._find_trusted_root(container_id)
         # Create the directory. The path that this yields stays valid even if a task replaces the directory.
-        with directory_within(outermost, directory, user) as opened:
+        with directory_within(trusted_root, directory, user) as safe_directory:
             for output in ("stdout", "stderr"):
-                open_output(str(opened), output, user).close()
+                open_output(str(safe_directory), output, user).close()
 
         if info:
             secrets = self._secrets.write(name_of(container_id), info, user)
-            make_volumes(info, outermost, directory, Path(parent.directory) if parent else None, user, secrets)
+            make_volumes(info, trusted_root, directory, Path(parent.directory) if parent else None, user, secrets)
         return Surroundings(str(directory), user, base_environment(str(directory), self._ip))
 
     def _start_process(
@@ -434,21 +439,20 @@ class NestedContainers:
             # `arguments[0]` is the program's name. A wrapper is given `executable` in its place, here and below.
             executable, arguments = KEEP_STATUS[0], [*KEEP_STATUS, executable, *arguments[1:]]
 
-        inside, user = surroundings.inside, surroundings.user
+        # If needed, prefix the command with the programs that join the control groups and the parent's namespaces.
+        parent_pid, user = surroundings.inside, surroundings.user
         groups = self._groups.directories(container_id)
-        container_entry = (
-            build_entry(inside, groups, surroundings.directory, user, surroundings.environment) if inside else None
-        )
+        container_entry = None
+        if parent_pid:
+            container_entry = build_entry(parent_pid, groups, surroundings.directory, user, surroundings.environment)
+
+        spawn_surroundings = surroundings
         if container_entry:
-            # The entry command starts as the agent's user, and switches to the container's user itself.
-            executable, arguments, user = (
-                container_entry.command[0],
-                [*container_entry.command, executable, *arguments[1:]],
-                None,
-            )
-        spawn_surroundings = (
-            replace(surroundings, environment=container_entry.environment) if container_entry else surroundings
-        )
+            arguments = [*container_entry.command, executable, *arguments[1:]]
+            executable = container_entry.command[0]
+            # These programs start as the agent's user, and switch to the container's user themselves.
+            user = None
+            spawn_surroundings = replace(surroundings, environment=container_entry.environment)
 
         preparations = [adopt_orphans] if needs_subreaper else []
         if self._confines(surroundings.user):
@@ -464,9 +468,9 @@ class NestedContainers:
             with (
                 open_log("stdout") as stdout,
                 open_log("stderr") as stderr,
-                self._open_stdin(container_id, surroundings) as file,
+                self._open_stdin(container_id, surroundings) as stdin,
             ):
-                pid = spawn(file.fileno(), stdout.fileno(), stderr.fileno())
+                pid = spawn(stdin.fileno(), stdout.fileno(), stderr.fileno())
         is_forking = container_entry is not None and container_entry.is_forking
         return NestedContainer(
             id=container_id,
@@ -479,14 +483,14 @@ class NestedContainers:
 
     def _spawn_attached(self, spawn: Callable[[int, int, int], int], switchboard: Switchboard) -> int:
         """Start a process whose input and output go through the switchboard, and return its pid."""
-        ends = switchboard.ends
+        container_descriptors = switchboard.ends
         try:
-            pid = spawn(ends.stdin, ends.stdout, ends.stderr)
+            pid = spawn(container_descriptors.stdin, container_descriptors.stdout, container_descriptors.stderr)
         except BaseException:
-            ends.close()
+            container_descriptors.close()
             start_one_off(switchboard.finish())
             raise
-        ends.close()
+        container_descriptors.close()
         return pid
 
     def _open_stdin(self, container_id: ContainerID, surroundings: Surroundings) -> BinaryIO:
@@ -571,12 +575,12 @@ class NestedContainers:
                 start_one_off(container.switchboard.finish())
 
 
-def _open_output(outermost: str, surroundings: Surroundings, name: str) -> BinaryIO:
+def _open_output(trusted_root: str, surroundings: Surroundings, name: str) -> BinaryIO:
     """Open the file "stdout" or "stderr" in a container's sandbox. Raises OSError and LookupError.
 
     `trusted_root` is an ancestor directory of the sandbox that no task can replace.
     """
-    with directory_within(outermost, Path(surroundings.directory)) as directory:
+    with directory_within(trusted_root, Path(surroundings.directory)) as directory:
         return open_output(str(directory), name, surroundings.user)
 
 

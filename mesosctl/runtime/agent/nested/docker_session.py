@@ -132,7 +132,9 @@ class DockerSession(AttachableIO):
                 continue
             except PermissionError:
                 # Note the pid that the process has inside the container, which is the last one on the NSpid line.
-                denied_pids += _read_proc_file(pid, "status").partition("NSpid:")[2].partition("\n")[0].split()[-1:]
+                # If the process has exited meanwhile, there is no such line and nothing is added.
+                nspid_line = _read_proc_file(pid, "status").partition("NSpid:")[2].partition("\n")[0]
+                denied_pids += nspid_line.split()[-1:]
 
         # An agent that is not root may lack the permission. It then runs `kill` inside the container.
         if denied_pids:

@@ -42,8 +42,8 @@ class DockerSessions:
         if name in self._sessions or name in self._launching:
             return False
 
-        container = NAME_PREFIX + root_of(container_id).value
-        session = DockerSession(self._engine, container, info.tty_info if info else None)
+        docker_name = NAME_PREFIX + root_of(container_id).value
+        session = DockerSession(self._engine, docker_name, info.tty_info if info else None)
         starting = self._launching[name] = asyncio.create_task(session.start(command))
         starting.add_done_callback(lambda _: self._launching.pop(name))
 

@@ -63,17 +63,21 @@ def build_entry(
     if namespaces:
         command += ["nsenter", *(f"--{option}=/proc/{pid}/ns/{name}" for name, option in namespaces.items()), "--"]
         command += ["/bin/sh", "-c", _CHANGE_DIRECTORY, "sh", directory]
-    if ids := build_user_arguments(user):
-        command += ["setpriv", f"--reuid={ids['user']}", f"--regid={ids['group']}", "--init-groups", "--"]
+    if user_ids := build_user_arguments(user):
+        command += ["setpriv", f"--reuid={user_ids['user']}", f"--regid={user_ids['group']}", "--init-groups", "--"]
 
     # The steps above run as root, so the container's PATH or LD_PRELOAD must not take effect until the user has
     # changed. The variables are passed under other names, and a last shell restores them.
     names = [*filter(_VARIABLE_NAME.fullmatch, environment)]
-    hidden = {f"{_HIDDEN_PREFIX}{name}": environment[name] for name in names}
-    restore = "".join(f'export {name}="${_HIDDEN_PREFIX}{name}"; unset {_HIDDEN_PREFIX}{name}; ' for name in names)
-    command += ["/bin/sh", "-c", f'{restore}exec "$@"', "sh"]
+    renamed_variables = {f"{_HIDDEN_PREFIX}{name}": environment[name] for name in names}
+    restore_script = "".join(
+        f'export {name}="${_HIDDEN_PREFIX}{name}"; unset {_HIDDEN_PREFIX}{name}; ' for name in names
+    )
+    command += ["/bin/sh", "-c", f'{restore_script}exec "$@"', "sh"]
     return ContainerEntry(
-        command, {"PATH": os.environ.get("PATH", os.defpath), **hidden}, "pid_for_children" in namespaces
+        command=command,
+        environment={"PATH": os.environ.get("PATH", os.defpath), **renamed_variables},
+        is_forking="pid_for_children" in namespaces,
     )
 
 

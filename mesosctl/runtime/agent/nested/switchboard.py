@@ -76,7 +76,10 @@ class AttachableIO(ABC):
         self._first_client_queue = None
         self._client_queues.add(queue)
         try:
-            while not (self._finished and queue.empty()) and (record := await queue.get()) is not None:
+            while not (self._finished and queue.empty()):
+                record = await queue.get()
+                if record is None:
+                    break
                 yield record
         finally:
             self._client_queues.discard(queue)
@@ -119,13 +122,13 @@ class Switchboard(AttachableIO):
             self._stdin = master
             self._outputs = [_Output(master, Data.Type.STDOUT, keep("stdout") if keep else None)]
         else:
-            stdin, self._stdin = os.pipe()
-            stdout, stdout_end = os.pipe()
-            stderr, stderr_end = os.pipe()
-            self.ends = ContainerEnds(stdin, stdout_end, stderr_end)
+            container_stdin, self._stdin = os.pipe()
+            agent_stdout, container_stdout = os.pipe()
+            agent_stderr, container_stderr = os.pipe()
+            self.ends = ContainerEnds(container_stdin, container_stdout, container_stderr)
             self._outputs = [
-                _Output(stdout, Data.Type.STDOUT, keep("stdout") if keep else None),
-                _Output(stderr, Data.Type.STDERR, keep("stderr") if keep else None),
+                _Output(agent_stdout, Data.Type.STDOUT, keep("stdout") if keep else None),
+                _Output(agent_stderr, Data.Type.STDERR, keep("stderr") if keep else None),
             ]
 
         for descriptor in {self._stdin, *(output.descriptor for output in self._outputs)}:

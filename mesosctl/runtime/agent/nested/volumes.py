@@ -22,7 +22,7 @@ SandboxPath = Volume.Source.SandboxPath
 
 def make_volumes(
     info: ContainerInfo,
-    outermost: str,
+    trusted_root: str,
     sandbox: Path,
     parent: Path | None,
     owner: str | None,
@@ -42,40 +42,40 @@ def make_volumes(
 
     for volume in info.volumes:
         target = Path(secrets[volume.container_path]) if is_secret(volume) else _find_source(volume, sandbox, parent)
-        _link_volume(volume, target, outermost, sandbox, owner)
+        _link_volume(volume, target, trusted_root, sandbox, owner)
 
 
-def _link_volume(volume: Volume, target: Path, outermost: str, sandbox: Path, owner: str | None) -> None:
+def _link_volume(volume: Volume, target: Path, trusted_root: str, sandbox: Path, owner: str | None) -> None:
     """Link the volume's `container_path` to `target`, which is created as a directory if it is missing."""
     link = sandbox / _require_within_sandbox(volume.container_path)
     if not target.exists():
         # `directory_within` creates the directory, and makes `owner` its owner.
-        with directory_within(outermost, target, owner):
+        with directory_within(trusted_root, target, owner):
             pass
     if link != target:
         # The target may be a link itself, for example from the parent's sandbox to a persistent volume. The new link
         # then points directly to the persistent volume, because only the parent's user can pass through the parent's
         # sandbox.
-        link_within(outermost, link, target.resolve() if target.is_symlink() else target)
+        link_within(trusted_root, link, target.resolve() if target.is_symlink() else target)
 
 
 def _find_source(volume: Volume, sandbox: Path, parent: Path | None) -> Path:
     """Return the path on the host that a volume refers to. Raises ValueError if it is invalid or unsupported."""
     source = volume.source
-    path = source.sandbox_path if source else None
-    if source and source.type is Volume.Source.Type.SANDBOX_PATH and path:
-        if path.type is SandboxPath.Type.SELF:
-            return sandbox / _require_within_sandbox(path.path)
-        if path.type is SandboxPath.Type.PARENT and parent:
-            return parent / _require_within_sandbox(path.path)
+    sandbox_path = source.sandbox_path if source else None
+    if source and source.type is Volume.Source.Type.SANDBOX_PATH and sandbox_path:
+        if sandbox_path.type is SandboxPath.Type.SELF:
+            return sandbox / _require_within_sandbox(sandbox_path.path)
+        if sandbox_path.type is SandboxPath.Type.PARENT and parent:
+            return parent / _require_within_sandbox(sandbox_path.path)
         raise ValueError("A SANDBOX_PATH volume must be of type SELF or, in a nested container, PARENT")
 
-    host = source.host_path.path if source and source.host_path else volume.host_path
-    if host is None or not os.path.isabs(host):
+    host_path = source.host_path.path if source and source.host_path else volume.host_path
+    if host_path is None or not os.path.isabs(host_path):
         raise ValueError(f"Volume '{volume.container_path}' has no source that this agent can mount")
-    if not os.path.exists(host):
-        raise ValueError(f"Path '{host}' of volume '{volume.container_path}' does not exist")
-    return Path(host)
+    if not os.path.exists(host_path):
+        raise ValueError(f"Path '{host_path}' of volume '{volume.container_path}' does not exist")
+    return Path(host_path)
 
 
 def _require_within_sandbox(path: str) -> str:
