@@ -1,6 +1,7 @@
 """The handlers of `/v2/overview` in Marathon's REST API, which summarize the app or pod that `?id=` selects.
 
-The overview says how the app is reached, which persistent volumes it has, and everything that is wrong with it.
+The overview says how the app is reached, which persistent volumes it has, and everything that is wrong with it. An app
+is reached by DNS names, by virtual IP addresses (VIPs), or through the ingress, the cluster's load balancer.
 
 Two parts have paths of their own, because they are costly. For `/v2/overview/usage`, the agents spend a second
 measuring the resources that the instances use. For `/v2/overview/ports`, Marathon connects to the tasks to see whether
@@ -42,7 +43,9 @@ class OverviewRoutes:
         ]
 
     async def show(self, request: web.Request) -> web.Response:
-        """Respond with the app's diagnosis, DNS names, VIPs and volumes, and its warnings without duplicates."""
+        """Respond with the app's diagnosis (its status and the cause), DNS names, VIPs, volumes and distinct
+        warnings.
+        """
         marathon, spec = self._context.marathon, _get_requested_spec(self._context, request)
         named_app = self._names.compute_app_names(spec.id)[spec.id] if marathon.has_names else NamedApp()
 
@@ -93,8 +96,8 @@ def _get_requested_spec(context: Context, request: web.Request) -> RunSpec:
 def _list_label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
     """Return a warning for each problem in the labels that configure the ingress.
 
-    There are none if the cluster has no ingress, because the labels may then be meant for another load balancer, which
-    supports more of them.
+    There are no warnings if the cluster has no ingress. The labels may then be meant for another load balancer, which
+    may understand labels that the ingress does not.
     """
     if not marathon.has_ingress:
         return []
@@ -117,6 +120,7 @@ def _warn_of_old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarni
     """Yield a warning for each secret that has changed since some of the running instances were launched."""
     instance_counts: Counter[str] = Counter()
     for instance in marathon.instances(spec.id):
+        # An instance that is leaving is being killed, so its old secrets no longer matter.
         if instance.task and not marathon.is_leaving(instance):
             instance_counts.update(marathon.secrets.list_outdated_names(instance.app, instance.task.staged_at))
 

@@ -29,7 +29,7 @@ def routes() -> list[web.RouteDef]:
 
 
 def _make_redirect_handler(to: str) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
-    """Return a handler that redirects to the path `to` below Marathon's root.
+    """Return a handler that redirects to the path `target` below Marathon's root.
 
     The redirect is relative, so it also works behind a proxy that adds a prefix to the path.
     """

@@ -2,6 +2,9 @@
 
 A pod is a group of containers that run together on one agent. Each instance of a pod has one task per container. The
 format is that of `types/podStatus.raml` in the RAML specification of the original Marathon.
+
+`Instance.app` holds the pod's definition. A "condition" is Marathon's word for the state of an instance or a task.
+`format_version` formats any timestamp, since a version in Marathon is the time of a change.
 """
 
 from __future__ import annotations
@@ -31,10 +34,10 @@ PATH = "/v2/pods"
 
 
 def render_pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
-    """Return the status of a pod, with that of its instances. `failure` is the last failure of one of its tasks.
+    """Return the status of a pod and of its instances. `failure` is the last failure of one of the pod's tasks.
 
     The pod is STABLE if it has exactly the desired number of instances, and all are stable and up to date. If there are
-    many instances, their list is lazy (a `Later`).
+    many instances, their list is lazy: it is only rendered while the response is encoded.
     """
     instances = marathon.instances(pod.id)
     is_stable_and_current = [
@@ -215,6 +218,7 @@ def _render_networks(tasks: Sequence[InstanceTask]) -> list[Json]:
 
 
 def _sum_resources(pod: Pod) -> Json:
+    """Return the total resources of one instance: those of the pod's executor and of all its containers."""
     needed = list_demands(pod)
     return {name: _round_amount(sum(float(getattr(resources, name)) for resources in needed)) for name in _RESOURCES}
 
@@ -226,7 +230,9 @@ def _round_amount(value: float) -> float:
 
 
 def _render_termination(failure: Json) -> Json:
+    """Return an entry of `terminationHistory` for a failed task."""
     return {
+        # The task's id is the instance's id, followed by two more parts that are separated by dots.
         "instanceID": failure["taskId"].rsplit(".", 2)[0],
         "terminatedAt": failure["timestamp"],
         "message": failure["message"] or failure["state"],

@@ -3,6 +3,9 @@
 This is part of Marathon's REST API. A pod is a group of containers that run together on one agent. Unlike an app, it
 cannot be updated in part: a request always has the whole definition. A subresource follows the pod's id after `::`, as
 in `/v2/pods/shop/web::status`.
+
+Long responses are encoded in pieces, so that other requests are served meanwhile. `Later` is a lazy list for that
+purpose, and concurrent identical requests can share one such response.
 """
 
 from __future__ import annotations
@@ -126,13 +129,16 @@ class Pods:
         return make_json_response(request, killed)
 
     async def _deploy(self, request: web.Request, edit: Edit, event: str) -> Deployment:
-        """Deploy the edit, publish an event of the type `event`, and return the deployment."""
+        """Deploy the edit, publish an event of the type `event`, and return the deployment.
+
+        `TreeAdmission` first checks that the change to the tree of apps, pods and groups is valid and allowed.
+        """
         deployment, _ = await TreeAdmission(self._context, request).deploy(edit)
         self._context.bus.publish_now(event, clientIp=request.remote or "", uri=request.path)
         return deployment
 
     async def _kill(self, request: web.Request, instances: Sequence[Instance]) -> Sequence[Json]:
-        """Kill the instances, wait until that is stored, and return their JSON as it was before the kill."""
+        """Kill the instances, wait until the kill is stored, and return their JSON as it was before the kill."""
         marathon = self._context.marathon
         views = [render_killed_instance(marathon, instance) for instance in instances]
         TreeAdmission(self._context, request).kill(instances, wipe=read_query_flag(request, "wipe"))
@@ -140,9 +146,7 @@ class Pods:
         return views
 
     def _respond_with_pod(self, request: web.Request, deployment: Deployment, id: str, status: int) -> web.Response:
-        """Respond with the pod's definition as the deployment will leave it, and with the deployment's id in a
-        header.
-        """
+        """Respond with the pod's definition as it will be after the deployment, whose id is put into a header."""
         pod = find_pod(deployment.target, id)
         assert pod is not None
         location = f"{PATH}{id}" if status == 201 else None

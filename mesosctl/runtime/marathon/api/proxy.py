@@ -44,6 +44,7 @@ _NEVER_ADDED = (hdrs.ACCEPT, hdrs.ACCEPT_ENCODING, hdrs.USER_AGENT)
 WAIT_SECONDS = 2.5
 """How long a request waits for a new leader. A change of leader usually takes less."""
 POLL_SECONDS = 0.05
+"""How often a waiting request checks whether there is a new leader."""
 
 
 class _LeaderAbsentError(Exception):
@@ -63,8 +64,9 @@ class Proxy:
     ) -> None:
         """Set up the proxy, and register it to be told when the leader changes.
 
-        `scheme` is `http` or `https`, as in this Marathon's own URL. The timeouts are in seconds. `tls` has the client
-        settings from which `TlsChoice` decides how to connect to the leader.
+        `leadership.own` is this Marathon's address, and `leadership.leader` the leader's, as `host:port`. `scheme` is
+        `http` or `https`, as in this Marathon's own URL. The timeouts are in seconds. `tls` has the client settings
+        from which `TlsChoice` decides how to connect to the leader.
         """
         self._leadership = leadership
         self._scheme = scheme
@@ -76,7 +78,9 @@ class Proxy:
         self._negotiated_tls: tuple[str, Client | None] | None = None
         """The leader that was contacted last, and the TLS settings for it (None for plain HTTP)."""
         self._waiting: dict[asyncio.Timeout, str] = {}
-        """The forwarded requests that have no response yet: the timeout that aborts each one, and its leader."""
+        """For each forwarded request that has no response yet: the timeout that can abort it, and the leader it went
+        to.
+        """
         leadership.follow = self._on_leader_change
 
     async def __aenter__(self) -> Self:
@@ -94,8 +98,8 @@ class Proxy:
     def middleware(self) -> Middleware:
         """Return the middleware that handles a request locally if this Marathon leads, and forwards it otherwise.
 
-        If the leader changes meanwhile, the request is sent again to the new one, provided that this cannot repeat a
-        change.
+        If the leader changes meanwhile, the request is sent again to the new leader, unless the former leader may
+        already have carried out a change that the request asks for.
         """
 
         @web.middleware
@@ -107,6 +111,7 @@ class Proxy:
             while True:
                 if not is_local_path:
                     await self._wait_for_leader()
+                # `serves` means that this Marathon is elected and `ready`, that is, has loaded its stored state.
                 if is_local_path or leadership.serves:
                     response = await handler(request)
                     if leadership.ready and not response.prepared:
@@ -121,7 +126,8 @@ class Proxy:
                     if not await _wait_until(partial(self._is_replaced, leader)):
                         raise ApiError(502, "Connection to leader refused.") from None
                 except TimeoutError:
-                    # The leader was replaced. Only reads are repeated, because it may already have made a change.
+                    # The leader was replaced. Only reads are repeated, because the old leader may have carried out a
+                    # write.
                     if request.method not in ("GET", "HEAD"):
                         raise ApiError(504, "Connection to leader timed out.") from None
 
@@ -130,7 +136,7 @@ class Proxy:
     async def _forward_until_replaced(self, request: web.Request, leader: str) -> web.StreamResponse:
         """Forward the request, and raise TimeoutError as soon as another Marathon becomes the leader.
 
-        A leader that hangs would never respond.
+        A leader that hangs would never respond. The timeout has no deadline: only `_on_leader_change` makes it expire.
         """
         timeout = asyncio.timeout(None)
         self._waiting[timeout] = leader
@@ -173,6 +179,7 @@ class Proxy:
         headers.add(VIA, self._via)
         # The leader compares the `Origin` header with the host that the client asked for.
         headers.add(FORWARDED_HOST, request.headers.get(hdrs.HOST, ""))
+        # Any client can forge `X-Forwarded-For`, so the leader also gets the client's address with a signature.
         headers[CLIENT] = get_signed_client_address(request)
         forwarded_for = [*request.headers.getall(_FORWARDED_FOR, []), request.remote or ""]
         headers[_FORWARDED_FOR] = ",".join(address for address in forwarded_for if address)
@@ -219,9 +226,7 @@ class Proxy:
         return self._negotiated_tls[1]
 
     async def _detect_leader_scheme(self, leader: str, request: web.Request) -> str:
-        """Return `http` or `https`, for redirecting this client to the leader. Raise _LeaderAbsentError if it is
-        down.
-        """
+        """Return `http` or `https`, for a redirect to the leader. Raise _LeaderAbsentError if the leader is down."""
         try:
             return await choose_scheme(*_split_host_and_port(leader), secure=request.secure)
         except OSError:

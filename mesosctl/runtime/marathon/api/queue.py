@@ -55,6 +55,7 @@ class Queue:
             raise web.HTTPNotFound
 
         id = make_absolute(id)
+        # A user who may change only certain groups must have this app in one of them.
         require_own(request, [id])
         marathon = self._context.marathon
         if not any(item.app.id == id for item in marathon.queue()):
@@ -65,7 +66,10 @@ class Queue:
 
 
 def _render_item(item: QueueItem, with_offers: bool) -> Json:
-    """Return the JSON of one queue item: the app, the number of waiting instances, the delay, and the offers seen."""
+    """Return the JSON of one queue item: the app, the number of waiting instances, the delay, and the offers seen.
+
+    `format_version` formats any timestamp, since a version in Marathon is the time of a change.
+    """
     delay_left = max(0.0, item.delayed_until - time.time())
     summary: Json = {
         "processedOffersCount": item.processed,

@@ -1,7 +1,7 @@
 """Fetches the CPU, memory and disk that an app's instances really use right now, for `/v2/overview/usage`.
 
-The agents do the measuring. Marathon asks them through the Mesos master, with the credentials of its own client, so
-that Mesos decides who may see the numbers.
+The agents do the measuring. Marathon asks them through the Mesos master. It passes on the credentials of the user who
+made the request, so that Mesos decides who may see the numbers.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from mesosctl.runtime.marathon.core.structs import TaskPlace
 from mesosctl.shared.marathon_model.answers.status import InstanceUse
 
 MOST_AGENTS = 50
-"""The most agents that are asked for one request. There is a limit because each measures all its containers."""
+"""The most agents that are asked for one request. Asking is costly, because an agent measures all its containers."""
 _TIMEOUT = aiohttp.ClientTimeout(total=15, sock_connect=5)
 
 
@@ -41,9 +41,9 @@ class _AgentUse(msgspec.Struct):
 async def measure_instances(
     master: LeadingMaster, login: str | None, framework_id: str, places: Sequence[TaskPlace]
 ) -> dict[str, InstanceUse]:
-    """Return what the instances of these tasks use, by instance id.
+    """Return what the instances use, by instance id. `places` says where each of their tasks runs.
 
-    An instance is left out if its agent does not respond. `login` is the value of the client's `Authorization` header.
+    An instance is omitted if its agent does not respond. `login` is the value of the user's `Authorization` header.
     Raise ApiError if the master refuses or cannot be asked.
     """
     agent_ids = list(dict.fromkeys(place.agent_id for place in places))[:MOST_AGENTS]

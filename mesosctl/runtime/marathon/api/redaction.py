@@ -1,8 +1,11 @@
 """Hides sensitive values in Marathon's responses and events from users who may not change the app.
 
 These values are environment variables, Docker parameters, registry passwords and credentials in URLs, as
-`mesosctl.runtime.hidden_values` defines. Admins see everything, and a `deploy` user sees the apps of their own groups
-in full. Redaction works on the finished JSON of every response and event, so that a new route cannot forget it.
+`mesosctl.runtime.hidden_values` defines. Redaction works on the finished JSON of every response and event, so that a
+new route cannot forget it.
+
+A "login" is the caller's account. Admins see everything, and an account of the kind `deploy` sees the apps of its own
+groups in full.
 """
 
 from __future__ import annotations
@@ -22,10 +25,11 @@ from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model.job import job_path
 
 _CONTROLLER_KINDS = ("names", "ingress")
-"""The kinds of account that the hosts' controllers use. Each can read only its own route, and needs it unredacted."""
+"""The kinds of account that the DNS and load balancer services use. Each needs its own endpoint unredacted."""
 _OWNER_FIELDS = ("appId", "runSpecId", "id")
 """Fields that tell which app an object belongs to."""
 _LONG_BYTES = 2**16
+"""JSON of this size or more is redacted in another thread."""
 
 
 @web.middleware
@@ -38,6 +42,7 @@ async def redact_answers(request: web.Request, handler: Handler) -> web.StreamRe
     if response.content_type != "application/json" or login.kind in _CONTROLLER_KINDS:
         return response
 
+    # A body that is not bytes is an aiohttp `Payload`, which gives its content only as text.
     body = response.body if isinstance(response.body, bytes | bytearray) else response.body.decode().encode()
     if response.headers.popall(hdrs.CONTENT_ENCODING, None):
         body = await asyncio.to_thread(gzip.decompress, body)
@@ -69,6 +74,7 @@ def _redact_value(value: Any, login: LoginEntry, *, is_own: bool) -> Any:
     if isinstance(value, list):
         return [_redact_value(item, login, is_own=is_own) for item in value]
     if not isinstance(value, dict):
+        # In any other string, only the credentials in URLs are masked.
         return mask_value(ValueKind.TEXT, value) if isinstance(value, str) and not is_own else value
 
     owner = next((id for name in _OWNER_FIELDS if isinstance(id := value.get(name), str) and id.startswith("/")), None)

@@ -3,6 +3,9 @@
 An instance with persistent volumes is called "resident". A client can "hold" it, which keeps it stopped while the
 client reads or fills its volumes, and can move it to another agent in several steps. The client copies the data itself.
 These handlers only parse the requests; `core/residents.py` carries out the steps and describes them.
+
+An instance's "incarnation" is a number that grows with each task that it starts. A client sends the incarnation that it
+last saw, so that its request is refused if a task has run since, and may have changed the data.
 """
 
 from __future__ import annotations
@@ -103,7 +106,7 @@ class ResidentRoutes:
         return make_json_response(request, views)
 
     async def list_lost(self, request: web.Request) -> web.Response:
-        """Respond with the apps that have lost volumes, and have not been filled with saved data since."""
+        """Respond with the apps that have lost volumes, and whose data has not been restored since."""
         return make_json_response(request, LostVolumeList(tuple(self._context.marathon.residents.lost_volumes())))
 
     async def add(self, request: web.Request) -> web.Response:
@@ -132,7 +135,9 @@ class ResidentRoutes:
         return await self._respond_when_stored(request, instance.id)
 
     async def rename(self, request: web.Request) -> web.Response:
-        """Set the host name of a held instance."""
+        """Set the host name that the task of a held instance will have, to match the data that was put into its
+        volumes.
+        """
         call, instance = await _read_call(request, _RenameCall), self._get_instance(request)
         self._context.marathon.residents.rename(instance, call.hostname)
         return await self._respond_when_stored(request, instance.id)
@@ -162,13 +167,15 @@ class ResidentRoutes:
         return await self._respond_when_stored(request, instance.id)
 
     async def give_up(self, request: web.Request) -> web.Response:
-        """Give up the instance's volumes on a lost host."""
+        """Abandon the instance's volumes on a host that is permanently lost."""
         call, instance = await _read_call(request, _GiveUpCall), self._get_instance(request)
         self._context.marathon.residents.give_up(instance, call.host)
         return await self._respond_when_stored(request, instance.id)
 
     async def start_over(self, request: web.Request) -> web.Response:
-        """Give up the instance's volumes on a lost host, and hold it until a client has filled new ones."""
+        """Abandon the instance's volumes on a lost host, and hold the instance until a client has filled new
+        volumes.
+        """
         call, instance = await _read_call(request, _StartOverCall), self._get_instance(request)
         self._context.marathon.residents.start_over(instance, call.host, Hold(call.reason))
         return await self._respond_when_stored(request, instance.id)
@@ -197,7 +204,7 @@ class ResidentRoutes:
 
 
 async def _read_call(request: web.Request, kind: type[Call]) -> Call:
-    """Return the request's JSON body as a struct of the type `kind`. Raise a 400 error if it does not fit."""
+    """Return the request's JSON body as a struct of the type `call_type`. Raise a 400 error if it does not fit."""
     try:
         return msgspec.convert(await read_json_body(request), kind)
     except msgspec.ValidationError as error:

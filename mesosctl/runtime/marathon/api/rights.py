@@ -1,8 +1,8 @@
 """Authorization for Marathon's API: who may use which route, and which apps a `deploy` user may change.
 
 A "login" is an authenticated account, and each has a kind. `admin` may do everything. `deploy` may read, and may change
-the apps, jobs and secrets in the groups that it is given, which are called its "own". `read` and `metrics` may only
-read, and `ingress` and `names` are for the controllers on the hosts.
+the apps, jobs and secrets in the groups that it is given, which are called its "own". All other groups are "foreign".
+`read` and `metrics` may only read. `ingress` and `names` are for the load balancer and the DNS service on the hosts.
 
 The middleware `authorize` checks each route against the table `RIGHTS`, and handlers call the `require_…` functions for
 what depends on a request's content. A new route is for admins only until it is added to `RIGHTS`.
@@ -42,6 +42,7 @@ from mesosctl.shared.marathon_model.job import JobSpec, job_path, make_job_app
 from mesosctl.shared.marathon_model.job_admission import translate_app_violations
 from mesosctl.shared.marathon_model.names import find_foreign_vips, port_field
 
+# Each of these four sets has the kinds of login that have at least the rights that the set is named for.
 ADMIN = frozenset({"admin"})
 DEPLOY = ADMIN | {"deploy"}
 """A `deploy` user must also own the `{app}` or `{job}` in the route. Handlers check other ids with `require_own`."""
@@ -153,6 +154,7 @@ class ForbiddenChange(ModelError):
     status, code = 403, Code.FORBIDDEN
 
     def __init__(self, login: LoginEntry, violations: list[Violation], id: str = "") -> None:
+        """`id` is the app, pod or job that the violations are about, if they are about a single one."""
         self._reasons = ValidationError(*violations[:10])
         self.violations = tuple(replace(violation, id=id) for violation in self._reasons.violations)
         super().__init__(
@@ -207,7 +209,10 @@ def require_own_secret(request: web.Request, name: str) -> None:
 
 
 def find_foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) -> list[Violation]:
-    """Return a violation for each secret outside the login's groups. `names` has pairs of a field's path and a name."""
+    """Return a violation for each secret outside the login's groups.
+
+    `names` has a pair for each secret: the path of the JSON field that refers to it, and its name.
+    """
     own_groups = " or ".join(login.groups)
     return [
         Violation(path, f"the secret {name} is not in {own_groups}")
@@ -281,8 +286,8 @@ def _find_escalations(login: LoginEntry, old: RunSpec | None, new: RunSpec, user
 def find_forbidden_privileges(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[Violation]:
     """Return a violation for each field that could make this user root, or run a task under a forbidden account.
 
-    If each group has its own Unix account, the tasks must use that one. Only a user who may change all groups may also
-    use the accounts that groups share.
+    If each group has its own Unix account, a group's tasks must use that account. Only a user who may change all groups
+    may also use the accounts that groups share.
     """
     default_account, group_account = users.default(spec.id), users.find_group_account(spec.id)
     if group_account is None:
@@ -293,12 +298,12 @@ def find_forbidden_privileges(login: LoginEntry, spec: RunSpec, users: TaskUsers
 
 
 def _find_changed_foreign_groups(login: LoginEntry, old: Group, new: Group) -> list[str]:
-    """Return the groups outside the login's own that a change adds, removes, or gives other dependencies."""
+    """Return the foreign groups that a change adds or removes, or whose dependencies it changes."""
     before, after = ({group.id: group.dependencies for group in walk(root)} for root in (old, new))
 
     def is_changed(id: str) -> bool:
-        # A parent of the login's own group is created and removed along with it. That is allowed, so a missing parent
-        # counts as one without dependencies.
+        # A parent of the login's own group is created and removed along with that group. This is allowed, so a missing
+        # parent counts as a group without dependencies.
         is_parent = any(is_below(id, own_group) for own_group in login.groups)
         absent = () if is_parent else None
         return before.get(id, absent) != after.get(id, absent)

@@ -1,11 +1,11 @@
 """Reads files in the sandboxes of tasks, so that Marathon's API can serve their logs.
 
-A sandbox is a task's working directory on its agent. mesosctl's own master passes file requests on to the agent
-(`master/agent_files.py`). The master of Apache Mesos does not, so with it Marathon asks the agent directly. `open_file`
-hides that difference.
+A sandbox is a task's working directory on its agent, and a `TaskPlace` says where a task runs or ran. mesosctl's own
+master passes file requests on to the agent (`master/agent_files.py`). The master of Apache Mesos does not, so Marathon
+then asks the agent directly. `open_file` hides that difference.
 
-Requests carry the credentials of Marathon's client, never Marathon's own, so that the agent decides who may read a
-sandbox.
+Requests carry the credentials of the user who asked for the log, never Marathon's own, so that the agent decides who
+may read a sandbox.
 """
 
 from __future__ import annotations
@@ -48,6 +48,7 @@ class _Size(msgspec.Struct):
 class _ListedAgent(msgspec.Struct):
     id: str
     pid: str
+    """The agent's process name and address, as in `slave(1)@10.0.0.5:5051`."""
     hostname: str
 
 
@@ -57,6 +58,7 @@ class _Agents(msgspec.Struct):
 
 class _Piece(msgspec.Struct):
     size: int
+    """The size of the whole file, not of this piece."""
     data: bytes = b""
 
 
@@ -148,9 +150,7 @@ class _FileAtAgent:
         return piece is not None
 
     async def read(self, start: int, end: int) -> bytes:
-        """Return the bytes from `start` up to `end`. That may take several requests, as the agent limits each
-        response.
-        """
+        """Return the bytes from `start` up to `end`, in several requests if the agent limits the size of a response."""
         data = b""
         while (offset := start + len(data)) < end:
             piece = await self._fetch_piece(offset, end - offset)
@@ -240,6 +240,7 @@ async def open_file(
 
 def list_possible_executor_ids(place: TaskPlace) -> tuple[str, ...]:
     """Return the ids that the task's executor may have. `core/pod_info.py` and `core/task_info.py` choose them."""
+    # Only a pod's task has a container name. Its id ends in the incarnation, which counts the instance's launches.
     if place.container:
         incarnation = place.task_id.rpartition(".")[2]
         return (f"{place.instance}.{incarnation}",)
@@ -248,6 +249,7 @@ def list_possible_executor_ids(place: TaskPlace) -> tuple[str, ...]:
 
 def _list_possible_sandboxes(place: TaskPlace) -> list[str]:
     """Return the paths at which the task's sandbox may be, relative to the framework's directory of executors."""
+    # The sandbox of a pod's container is inside the sandbox of the pod's executor.
     inner = f"/tasks/{place.task_id}" if place.container else ""
     return [f"{executor_id}/runs/latest{inner}" for executor_id in list_possible_executor_ids(place)]
 
