@@ -47,12 +47,12 @@ class OverviewRoutes:
         warnings.
         """
         marathon, spec = self._context.marathon, _get_requested_spec(self._context, request)
-        named_app = self._names.compute_app_names(spec.id)[spec.id] if marathon.has_names else NamedApp()
+        dns = self._names.compute_app_names(spec.id)[spec.id] if marathon.has_names else NamedApp()
 
         warnings = (
             *_list_label_warnings(marathon, spec),
             *marathon.serving.find_warnings(spec),
-            *(AppWarning(code=WarningCode.NAME, message=problem) for problem in named_app.problems),
+            *(AppWarning(code=WarningCode.NAME, message=problem) for problem in dns.problems),
             *_warn_of_old_secrets(marathon, spec),
             *_warn_of_rolled_back_secrets(marathon, spec),
             *list_task_warnings(marathon, spec),
@@ -60,8 +60,8 @@ class OverviewRoutes:
 
         overview = AppOverview(
             diagnosis=marathon.diagnose(spec),
-            names=tuple(f"{name}.{DOMAIN}" for name in named_app.names),
-            vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in named_app.vips),
+            names=tuple(f"{name}.{DOMAIN}" for name in dns.names),
+            vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in dns.vips),
             volumes=tuple(_list_volumes(marathon, spec)),
             warnings=tuple(dict.fromkeys(warnings)),
         )
@@ -77,9 +77,13 @@ class OverviewRoutes:
         if context.master is None or context.archive.framework_id is None:
             raise ApiError(503, "Marathon is not connected to a master, through which it asks the agents")
 
-        places = [place for instance in context.marathon.instances(spec.id) for place in list_task_places(instance)]
-        login = request.headers.get(hdrs.AUTHORIZATION)
-        usage_by_instance = await measure_instances(context.master, login, context.archive.framework_id, places)
+        task_locations = [
+            location for instance in context.marathon.instances(spec.id) for location in list_task_places(instance)
+        ]
+        authorization = request.headers.get(hdrs.AUTHORIZATION)
+        usage_by_instance = await measure_instances(
+            context.master, authorization, context.archive.framework_id, task_locations
+        )
         return make_json_response(request, {"instances": usage_by_instance})
 
 
@@ -106,12 +110,13 @@ def _list_label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
         messages = pod_problems(spec)
     else:
         exposure = marathon.routes.apps[spec.id].exposure
-        # A refused route needs no warning, because the state of its URL already gives the reason.
-        refused = {route.index for route in exposure.refused}
+        # If the ingress has refused a port's route, the status of the route's URL already gives the reason. So a
+        # problem that keeps such a port from being served (`ends_service`) needs no warning.
+        refused_port_indexes = {route.index for route in exposure.refused}
         messages = [
             str(problem)
             for problem in exposure.label_problems
-            if not (problem.ends_service and problem.port_index in refused)
+            if not (problem.ends_service and problem.port_index in refused_port_indexes)
         ]
     return [AppWarning(code=WarningCode.INGRESS_LABEL, message=message) for message in messages]
 
@@ -136,7 +141,7 @@ def _warn_of_rolled_back_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[
     Whoever set the newer value may not know of the rollback, and may already have revoked the earlier value.
     """
     for _, name in secret_sources(spec):
-        if (sealed := marathon.secrets.sealed.get(name)) and sealed.is_rollback:
+        if (stored_secret := marathon.secrets.sealed.get(name)) and stored_secret.is_rollback:
             message = f"the secret {name} was rolled back to an earlier value"
             fix = f"set the value that it should have, even if that is the same: mesosctl secret set {name}"
             yield AppWarning(code=WarningCode.SECRET_ROLLED_BACK, message=message, fix=fix)

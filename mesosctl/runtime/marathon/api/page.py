@@ -28,13 +28,14 @@ def routes() -> list[web.RouteDef]:
     ]
 
 
-def _make_redirect_handler(to: str) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
+def _make_redirect_handler(target: str) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
     """Return a handler that redirects to the path `target` below Marathon's root.
 
     The redirect is relative, so it also works behind a proxy that adds a prefix to the path.
     """
 
     async def redirect(request: web.Request) -> web.StreamResponse:
-        raise web.HTTPFound("../" * (request.path.count("/") - 1) + to)
+        way_to_root = "../" * (request.path.count("/") - 1)
+        raise web.HTTPFound(way_to_root + target)
 
     return redirect

@@ -84,12 +84,14 @@ class _PatternDispatcher:
 
     def route(self, request: web.Request) -> Route | None:
         """Return the route that the request will take, or None if no pattern or no method matches."""
-        (match, handlers), method = self._match_request(request), _normalize_method(request.method)
+        match, handlers = self._match_request(request)
+        method = _normalize_method(request.method)
         if match is None or method not in handlers:
             return None
-        return Route(
-            self._format_route_name(method, match.re.pattern), {self._first: match[1]} if match.groups() else {}
-        )
+
+        name = self._format_route_name(method, match.re.pattern)
+        parameters = {self._first: match[1]} if match.groups() else {}
+        return Route(name, parameters)
 
     def _match_request(self, request: web.Request) -> tuple[re.Match[str] | None, Handlers]:
         """Return the best match for the request's path and the handlers of its pattern, or `(None, {})`.
@@ -114,12 +116,16 @@ class _PatternDispatcher:
         """
         if self._exists is None or not match.groups():
             return False, False
-        return not self._exists(match[1]), _normalize_method(request.method) == "GET" and "GET" not in handlers
+        is_unknown_id = not self._exists(match[1])
+        lacks_get_handler = _normalize_method(request.method) == "GET" and "GET" not in handlers
+        return is_unknown_id, lacks_get_handler
 
     def _format_route_name(self, method: str, pattern: str) -> str:
         """Turn a pattern into the name of its route, by replacing each captured group with a placeholder."""
         pattern = pattern.replace("/?", "")
-        rest = re.sub(r"\(.*?\)", "{name}", re.sub(r"\(.*?\)", f"/{{{self._first}}}", pattern, count=1))
+        # The first group, the id, includes its leading slash, so the slash is put back before the placeholder.
+        with_id_placeholder = re.sub(r"\(.*?\)", f"/{{{self._first}}}", pattern, count=1)
+        rest = re.sub(r"\(.*?\)", "{name}", with_id_placeholder)
         return f"{method} {self._path}{rest.rstrip('/')}"
 
 

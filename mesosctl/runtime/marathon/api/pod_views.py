@@ -44,13 +44,12 @@ def render_pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Jso
         _derive_instance_state(marathon, instance) == "STABLE" and config_version(instance.app) == config_version(pod)
         for instance in instances
     ]
+    is_stable = sum(is_stable_and_current) >= pod.instances and len(is_stable_and_current) == pod.instances
 
     view: Json = {
         "id": pod.id,
         "spec": pod_json(pod),
-        "status": "STABLE"
-        if sum(is_stable_and_current) >= pod.instances and len(is_stable_and_current) == pod.instances
-        else "DEGRADED",
+        "status": "STABLE" if is_stable else "DEGRADED",
         "instances": later_if_many(partial(render_instance_status, marathon), instances),
         "terminationHistory": [_render_termination(failure)] if failure else [],
         "diagnosis": marathon.diagnose(pod),
@@ -89,10 +88,13 @@ def render_instance_status(marathon: Marathon, instance: Instance) -> Json:
 
     if networks := _render_networks(instance.tasks):
         view["networks"] = networks
-    if volumes := instance.reservation.volumes if instance.reservation else ():
+    if instance.reservation and (volumes := instance.reservation.volumes):
         view["localVolumes"] = [{"name": volume.path, "persistenceId": volume.id} for volume in volumes]
-    if message := next((text for task in instance.tasks if (text := _get_status_message(task))), None):
-        view["message"] = message
+    # The instance shows the message of its first task that has one.
+    for task in instance.tasks:
+        if message := _get_status_message(task):
+            view["message"] = message
+            break
 
     return {**view, **_render_timestamps(instance.since), "lastChanged": format_version(instance.since)}
 
@@ -152,7 +154,8 @@ def _derive_instance_state(marathon: Marathon, instance: Instance) -> str:
         return "STAGING"
     if instance.condition is not Condition.RUNNING:
         return "DEGRADED"
-    return "STABLE" if not instance.app.checked or marathon.healthy(instance) else "DEGRADED"
+    has_health_checks = instance.app.checked
+    return "STABLE" if not has_health_checks or marathon.healthy(instance) else "DEGRADED"
 
 
 def _render_container(container: PodContainer, task: InstanceTask) -> Json:

@@ -94,7 +94,8 @@ class Pods:
     async def create(self, request: web.Request) -> web.Response:
         raw = await read_definition(request, "pod")
         edit = Edit("pod", read_id(raw), raw, Presence.NEW)
-        return self._respond_with_pod(request, await self._deploy(request, edit, "pod_created_event"), edit.id, 201)
+        deployment = await self._deploy(request, edit, "pod_created_event")
+        return self._respond_with_pod(request, deployment, edit.id, status=201)
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
         """Replace the definition of an existing pod. If the body has an id, it must be the one in the URL."""
@@ -104,7 +105,7 @@ class Pods:
             raise ValidationError(Violation("/id", f"must be {id}, as in the URL"))
 
         deployment = await self._deploy(request, Edit("pod", id, raw_with_id, Presence.EXISTING), "pod_updated_event")
-        return self._respond_with_pod(request, deployment, id, 200)
+        return self._respond_with_pod(request, deployment, id, status=200)
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
         self._get_pod(id)  # raises a 404 error for an unknown pod
@@ -120,9 +121,8 @@ class Pods:
             if not isinstance(instance_id, str):
                 raise InvalidJson(Violation(f"/({index})", "error.expected.jsstring"))
 
-        return make_json_response(
-            request, await self._kill(request, [self._get_instance(id, requested_id) for requested_id in ids])
-        )
+        instances = [self._get_instance(id, requested_id) for requested_id in ids]
+        return make_json_response(request, await self._kill(request, instances))
 
     async def kill_one(self, request: web.Request, id: str, instance_id: str) -> web.Response:
         (killed,) = await self._kill(request, [self._get_instance(id, instance_id)])

@@ -151,8 +151,9 @@ class Proxy:
         self._negotiated_tls = None
         current_leader = self._leadership.leader
         for timeout, leader in self._waiting.items():
-            if current_leader not in (None, leader) and not timeout.expired():
-                timeout.reschedule(0)
+            is_replaced = current_leader not in (None, leader)
+            if is_replaced and not timeout.expired():
+                timeout.reschedule(0)  # expires at once
 
     async def _wait_for_leader(self) -> None:
         """Wait until this Marathon or another one leads. Raise a 503 error if none does within `WAIT_SECONDS`."""

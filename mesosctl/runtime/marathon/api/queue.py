@@ -42,7 +42,7 @@ class Queue:
             def render_with_diagnosis(item: QueueItem) -> Json:
                 # The diagnosis is only sent on request, because marathon-python fails on a field that it does not know.
                 diagnosis = {"diagnosis": marathon.diagnose(item.app)} if "diagnosis" in embed else {}
-                return _render_item(item, "lastUnusedOffers" in embed) | diagnosis
+                return _render_item(item, with_offers="lastUnusedOffers" in embed) | diagnosis
 
             return {"queue": Later(render_with_diagnosis, marathon.queue())}
 

@@ -51,19 +51,23 @@ async def measure_instances(
         return {}
 
     agents = await _fetch_agent_usage(master, login, agent_ids)
-    by_executor = {
-        (agent_id, container.executor_id): container
-        for agent_id, agent in agents.items()
-        for container in (agent.containers if agent else ())
-        if container.framework_id == framework_id and container.container_id is None
-    }
+    by_executor: dict[tuple[str, str], _ContainerUse] = {}
+    for agent_id, agent in agents.items():
+        if not agent:
+            continue
+        for container in agent.containers:
+            is_nested = container.container_id is not None
+            if container.framework_id == framework_id and not is_nested:
+                by_executor[agent_id, container.executor_id] = container
 
-    return {
-        place.instance: InstanceUse(cpus=used.cpus, mem_bytes=used.mem_bytes, disk_bytes=used.disk_bytes)
-        for place in places
-        for executor_id in list_possible_executor_ids(place)
-        if (used := by_executor.get((place.agent_id, executor_id)))
-    }
+    by_instance: dict[str, InstanceUse] = {}
+    for place in places:
+        for executor_id in list_possible_executor_ids(place):
+            if used := by_executor.get((place.agent_id, executor_id)):
+                by_instance[place.instance] = InstanceUse(
+                    cpus=used.cpus, mem_bytes=used.mem_bytes, disk_bytes=used.disk_bytes
+                )
+    return by_instance
 
 
 async def _fetch_agent_usage(

@@ -77,25 +77,27 @@ def _redact_value(value: Any, login: LoginEntry, *, is_own: bool) -> Any:
         # In any other string, only the credentials in URLs are masked.
         return mask_value(ValueKind.TEXT, value) if isinstance(value, str) and not is_own else value
 
-    owner = next((id for name in _OWNER_FIELDS if isinstance(id := value.get(name), str) and id.startswith("/")), None)
+    # The owner is the first id of an app in the object. Such an id is a path, unlike the id of a task or a deployment.
+    possible_ids = (value.get(name) for name in _OWNER_FIELDS)
+    owner = next((id for id in possible_ids if isinstance(id, str) and id.startswith("/")), None)
     # An object with `run` is a job, whose id is not a path.
     if isinstance(value.get("run"), dict) and isinstance(value.get("id"), str):
         owner = job_path(value["id"])
     if owner:
         is_own = login.kind == "deploy" and login.covers(owner)
 
-    shown = {name: _redact_value(item, login, is_own=is_own) for name, item in value.items()}
-    return shown if is_own else shown | _mask_sensitive_fields(shown)
+    redacted = {name: _redact_value(item, login, is_own=is_own) for name, item in value.items()}
+    return redacted if is_own else redacted | _mask_sensitive_fields(redacted)
 
 
-def _mask_sensitive_fields(part: dict[str, Any]) -> dict[str, Any]:
+def _mask_sensitive_fields(json_object: dict[str, Any]) -> dict[str, Any]:
     """Return masked replacements for the object's environment variables, parameters and password, if it has any."""
     hidden: dict[str, Any] = {}
     for name in ("env", "environment"):
-        if isinstance(variables := part.get(name), dict):
+        if isinstance(variables := json_object.get(name), dict):
             hidden[name] = {key: _mask_unless_reference(ValueKind.VARIABLE, value) for key, value in variables.items()}
 
-    if isinstance(parameters := part.get("parameters"), list):
+    if isinstance(parameters := json_object.get("parameters"), list):
         hidden["parameters"] = [
             parameter | {"value": mask_value(ValueKind.PARAMETER, str(parameter["value"]))}
             if isinstance(parameter, dict) and "value" in parameter
@@ -104,8 +106,8 @@ def _mask_sensitive_fields(part: dict[str, Any]) -> dict[str, Any]:
         ]
 
     # These are the credentials for an image registry.
-    if "principal" in part and "secret" in part:
-        hidden["secret"] = _mask_unless_reference(ValueKind.PASSWORD, part["secret"])
+    if "principal" in json_object and "secret" in json_object:
+        hidden["secret"] = _mask_unless_reference(ValueKind.PASSWORD, json_object["secret"])
     return hidden
 
 

@@ -203,9 +203,9 @@ class ResidentRoutes:
         return make_json_response(request, view) if view else web.Response(status=204)
 
 
-async def _read_call(request: web.Request, kind: type[Call]) -> Call:
+async def _read_call(request: web.Request, call_type: type[Call]) -> Call:
     """Return the request's JSON body as a struct of the type `call_type`. Raise a 400 error if it does not fit."""
     try:
-        return msgspec.convert(await read_json_body(request), kind)
+        return msgspec.convert(await read_json_body(request), call_type)
     except msgspec.ValidationError as error:
         raise ApiError(400, "Invalid JSON", details=str(error)) from None

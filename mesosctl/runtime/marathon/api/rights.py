@@ -157,9 +157,8 @@ class ForbiddenChange(ModelError):
         """`id` is the app, pod or job that the violations are about, if they are about a single one."""
         self._reasons = ValidationError(*violations[:10])
         self.violations = tuple(replace(violation, id=id) for violation in self._reasons.violations)
-        super().__init__(
-            f"Login '{login.name}' may not {f'deploy {id}' if id else 'make this change'}: {self._reasons}"
-        )
+        action = f"deploy {id}" if id else "make this change"
+        super().__init__(f"Login '{login.name}' may not {action}: {self._reasons}")
 
     def body(self) -> dict[str, object]:
         return {"message": str(self), "details": self._reasons.body()["details"]}
@@ -193,11 +192,16 @@ def require_own(request: web.Request, ids: Collection[str]) -> None:
 
     Ids that the request's path does not already show are also added to its line in the audit log.
     """
-    if ids_not_in_path := [id for id in ids if not request.path.endswith(id) and f"{id}/" not in request.path]:
+    ids_not_in_path = [id for id in ids if not request.path.endswith(id) and f"{id}/" not in request.path]
+    if ids_not_in_path:
         describe(request, target=f"{request.path} ({', '.join(ids_not_in_path)})")
 
     login = get_non_admin_login(request)
-    if login and (foreign_ids := [id for id in ids if login.kind != "deploy" or not login.covers(id)]):
+    if not login:
+        return
+    # `covers` tells whether an id is in one of the login's own groups.
+    foreign_ids = [id for id in ids if login.kind != "deploy" or not login.covers(id)]
+    if foreign_ids:
         own_groups = " or ".join(login.groups)
         raise ForbiddenChange(login, [Violation("/id", f"{id} is not in {own_groups}") for id in foreign_ids])
 
@@ -225,7 +229,8 @@ def require_override(request: web.Request, marathon: Marathon, ids: Collection[s
     """Raise ForbiddenChange if forcing a change of these apps would cancel a deployment of other groups' apps."""
     if login := get_non_admin_login(request):
         for deployment in (progress.deployment for progress in marathon.deployments):
-            if not set(ids).isdisjoint(deployment.affected) and not all(map(login.covers, deployment.affected)):
+            would_be_cancelled = not set(ids).isdisjoint(deployment.affected)
+            if would_be_cancelled and not all(map(login.covers, deployment.affected)):
                 raise ForbiddenChange(
                     login, [Violation("/force", f"deployment {deployment.id} also changes other groups")]
                 )
@@ -292,9 +297,10 @@ def find_forbidden_privileges(login: LoginEntry, spec: RunSpec, users: TaskUsers
     default_account, group_account = users.default(spec.id), users.find_group_account(spec.id)
     if group_account is None:
         return find_privileged_fields(spec, default_account)
-    return find_privileged_fields(
-        spec, default_account, (group_account, users.shared, NOBODY) if login.covers("/") else (group_account,)
-    )
+
+    may_change_all_groups = login.covers("/")
+    allowed_accounts = (group_account, users.shared, NOBODY) if may_change_all_groups else (group_account,)
+    return find_privileged_fields(spec, default_account, allowed_accounts)
 
 
 def _find_changed_foreign_groups(login: LoginEntry, old: Group, new: Group) -> list[str]:
@@ -305,7 +311,7 @@ def _find_changed_foreign_groups(login: LoginEntry, old: Group, new: Group) -> l
         # A parent of the login's own group is created and removed along with that group. This is allowed, so a missing
         # parent counts as a group without dependencies.
         is_parent = any(is_below(id, own_group) for own_group in login.groups)
-        absent = () if is_parent else None
-        return before.get(id, absent) != after.get(id, absent)
+        dependencies_if_absent = () if is_parent else None
+        return before.get(id, dependencies_if_absent) != after.get(id, dependencies_if_absent)
 
     return sorted(id for id in before.keys() | after.keys() if not login.covers(id) and is_changed(id))
