@@ -1,7 +1,8 @@
-"""Finds out how an app can be reached: its URLs, DNS names and VIPs, with the warnings about them.
+"""Finds out how an app can be reached: its URLs, DNS names and virtual IPs (VIPs), with the warnings about them.
 
 `app show` prints this, and so do the commands that deploy an app. The ingress is the cluster's HAProxy, which serves
-the URLs that an app's labels ask for.
+the URLs that an app's labels ask for. Such a URL is `required`, unlike the URL that each port gets anyway from its
+service port.
 
 A current Marathon returns all of this in an app's "overview", including whether the ingress really serves each URL. The
 Marathon of mesosctl before 0.4 reports only which routes the ingress should have. The URLs are then derived here, and
@@ -46,7 +47,9 @@ class AppAccess:
 
     @property
     def warns_of_loss(self) -> bool:
-        """Whether a warning says that work has been lost or that data will be. That can be so even if the app works."""
+        """Whether a warning says that work has been lost, or that data will be lost. An app that works can have one
+        too.
+        """
         return any(
             warning.code in (WarningCode.GRACE_EXCEEDED, WarningCode.UNCOVERED_VOLUME) for warning in self.warnings
         )
@@ -62,17 +65,19 @@ class AppAccess:
 
     @property
     def unserved(self) -> list[AppUrl]:
-        """The URLs that are not served, although the app's labels request them from this ingress or another load
-        balancer.
+        """The URLs that are not served, although the app's labels request them.
+
+        That includes URLs in a load balancer group which this ingress does not serve.
         """
         unserved = (url for url in self.urls if url.state == UrlState.NOT_SERVED)
         return [url for url in unserved if url.required or url.reason == UrlReason.OTHER_GROUP]
 
     @property
     def doubts(self) -> tuple[str, ...]:
-        """A warning if the app does not respond at any of its URLs, or else nothing.
+        """A warning if the app does not respond at any of its URLs, or else an empty tuple.
 
-        This is for an app that has not requested a URL itself, so its deployment does not fail because of it.
+        This applies only to an app whose labels request no URL. Its deployment succeeds even if it does not respond, so
+        the warning is the only sign of that.
         """
         closed = [url for url in self.urls if url.reason == UrlReason.TASKS_UNREACHABLE]
         if not closed or self.served or self.unserved:
@@ -104,6 +109,7 @@ def detect_cluster_services(marathon: MarathonClient, cluster: DeclaredCluster |
     if cluster:
         has_ingress, has_names = bool(cluster.with_role(Role.INGRESS)), bool(cluster.with_role(Role.NAMES))
     else:
+        # `attached` means that an ingress, or a DNS server, is reading from this Marathon.
         ingress, names = marathon.routes("/"), marathon.names("/")
         has_ingress, has_names = bool(ingress and ingress.attached), bool(names and names.attached)
     return ClusterServices(
@@ -119,8 +125,8 @@ def _make_old_secret_warning(id: str, names: Iterable[str]) -> AppWarning:
 def _derive_access_without_overview(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str) -> AppAccess:
     """Work out an app's URLs, names, VIPs and warnings for a Marathon that is too old to give an overview.
 
-    The inventory says whether the cluster has an ingress and DNS names. Without an inventory, each is assumed to exist
-    if Marathon reports that its controller is attached.
+    The inventory says whether the cluster has an ingress and a DNS service. Without an inventory, each is assumed to
+    exist if Marathon reports it as `attached`, which means that it is reading from Marathon.
     """
     urls, warnings = list[AppUrl](), list[AppWarning]()
     ingress = marathon.routes(id) if not cluster or cluster.with_role(Role.INGRESS) else None
@@ -219,6 +225,7 @@ def _make_curl_command(cluster: DeclaredCluster | None, urls: Iterable[AppUrl]) 
 def _has_cluster_certificate(cluster: DeclaredCluster, name: str) -> bool:
     """Return whether the ingress serves this host name with a certificate from the cluster's own CA."""
     settings = cluster.settings(Ingress)
+    # Such a name gets its certificate from an ACME authority instead.
     if settings.acme and may_order(name, settings.acme.domains):
         return False
 

@@ -3,6 +3,9 @@
 Marathon's address and a user are enough for most of these commands. Without an address, it is taken from the inventory,
 the YAML file that declares the cluster. Without that too, the local cluster of `mesosctl dev` is used if it is running.
 `ClusterConnection` also provides clients for the Mesos master and the agents of the same cluster.
+
+A `Login` is a user name with its password. A secured cluster has a `vault` with its passwords and certificates, of
+which this machine keeps a copy in a state folder.
 """
 
 from __future__ import annotations
@@ -120,8 +123,9 @@ class ClusterConnection(ClusterApis):
             ) from None
 
         cluster = load_inventory(path, require_secrets=self._via_ssh, uses_proxy=False)
-        # Fetch the cluster's passwords and certificates if this machine has none, or if they are being rotated. During
-        # a rotation the certificates stay trusted, but the password may have changed.
+        # Fetch the cluster's passwords and certificates if this machine has none, or if they are being rotated. Do not
+        # wait for a TLS error in the second case: during a rotation the certificates stay trusted, but the password may
+        # have changed.
         if cluster.vault and (cluster.vault.rotating or not ClusterState(cluster.state_dir).secrets.exists()):
             return self._refresh_secrets(cluster)
         return cluster
@@ -150,9 +154,10 @@ class ClusterConnection(ClusterApis):
             return self._newest
 
     def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
-        """Return a new client for `url` if another control machine has rotated the cluster's CA, or else None.
+        """Return a new client for `url` if the cluster's CA was rotated from another machine, or else None.
 
-        The client trusts the new CA, and uses the new password unless the user was given with `--user`.
+        The base class calls this when a server's certificate is not trusted. The new client trusts the new CA, and uses
+        the new password unless the user was given with `--user`.
         """
         from mesosctl.clients import endpoints
 
@@ -209,7 +214,7 @@ class ClusterConnection(ClusterApis):
 
     @property
     def source(self) -> str:
-        """The inventory or the address that `name` stands for; "" if the name is the address."""
+        """Where `name` comes from: the inventory's path, or the address of `mesosctl dev`. Otherwise it is ""."""
         if self.cluster:
             return str(self.cluster.path)
         return (self._url or "") if self.dev else ""
@@ -259,8 +264,9 @@ class ClusterConnection(ClusterApis):
         )
 
     def open_agents(self, user: str | None) -> Agents:
-        """Return the clients with which sandboxes are read directly on the agents. `user` is the value of
-        `--agent-user`.
+        """Return the clients with which sandboxes are read directly on the agents.
+
+        `user` is the value of `--agent-user`.
         """
         from mesosctl.clients import endpoints
         from mesosctl.clients.sandbox import AGENT_PORT, Agents
@@ -287,8 +293,9 @@ class ClusterConnection(ClusterApis):
 
     @functools.cached_property
     def mesos(self) -> Master:
-        """A client of the inventory's leading master, or else of the master that Marathon uses. Raises
-        MesosctlError.
+        """A client of the inventory's leading master, or else of the master that Marathon uses.
+
+        Raises MesosctlError.
         """
         from mesosctl.clients.master import Master
 
@@ -322,7 +329,10 @@ class ClusterConnection(ClusterApis):
         return None if loses_tls else self.login
 
     def master_forwards_password(self) -> bool:
-        """Return whether an agent would see our password in a request that the master forwards to it."""
+        """Return whether an agent would see our password in a request that the master forwards to it.
+
+        It would not if the master verifies users itself (`has_logins`).
+        """
         return self._mesos_login is not None and not self.mesos.has_logins()
 
     def make_agent_client_factory(self, instance: Instance, user: str | None) -> Callable[[], HttpServer]:
@@ -343,8 +353,9 @@ class ClusterConnection(ClusterApis):
         return lambda: self._connect_to_server(url, login)
 
     def make_agent_connector(self) -> Callable[[str], HttpServer]:
-        """Return a function that creates a client for the agent at a URL. The password of `--user` is never sent to
-        it.
+        """Return a function that creates a client for the agent at a URL.
+
+        The password of `--user` is never sent to an agent.
         """
         if self.cluster and not self._user:
             return self._make_agent_connector(self.cluster)

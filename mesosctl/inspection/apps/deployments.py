@@ -56,10 +56,10 @@ def describe_running(marathon: MarathonClient, ids: Collection[str]) -> tuple[Ru
 
 
 def are_locked_only_by_first_start(marathon: MarathonClient, ids: Collection[str], *, among: Collection[str]) -> bool:
-    """Return whether these apps and pods are locked, but only by deployments that are still trying to start them.
+    """Return whether the apps and pods `ids` are locked, but only by deployments that are still trying to start them.
 
-    Those deployments must affect nothing outside `among`, and each of their apps must be new or have no instances. `app
-    destroy` then overrides the lock without `--force`.
+    Those deployments must affect nothing outside `among`, and each app that they affect must be new or have no
+    instances. In that case `app destroy` overrides the lock without `--force`.
     """
     locking = list_in_progress(marathon, ids)
     if not locking or not all(set(deployment.affected) <= set(among) for deployment in locking):

@@ -42,8 +42,9 @@ class AppDetails:
 
     @property
     def may_run_twice(self) -> bool:
-        """Whether the app is labelled as a single instance, but Marathon would replace it while its host is
-        unreachable.
+        """Whether the app is labelled as a single instance, but may nevertheless run twice.
+
+        That happens if Marathon replaces the instance while its host is unreachable.
         """
         is_single = self.kind == "app" and specs.labels_of(self.definition).get(SINGLE_INSTANCE) == "true"
         return is_single and self.definition.get("unreachableStrategy") != "disabled"

@@ -2,8 +2,11 @@
 
 Marathon fills in defaults and translates older forms (`docker.portMappings`, `uris` …), so it never returns an app as
 the user wrote it. Both sides are therefore passed through "the model" (`shared/marathon_model`), which is the code with
-which our Marathon parses definitions. Marathon versions after 1.5 have fields that the model does not know. These are
-compared as they are written.
+which mesosctl's own Marathon parses definitions. The cluster may instead run a "newer Marathon", a version of the
+original after 1.5. That has fields which the model does not know, and these are compared as they are written.
+
+With `whole`, an update replaces the whole definition, so the fields that it omits get their defaults. Otherwise those
+fields keep their values.
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ from mesosctl.shared.marathon_model import app_parser as forms
 Json = dict[str, Any]
 
 _VALUE_COLUMNS = 60
-"""The most characters that `format_contrast` uses for one value."""
+"""The most characters that `format_old_and_new` uses for one value."""
 _KNOWN_FIELDS = frozenset(
     name
     for module in (fields, forms)
@@ -64,10 +67,7 @@ class FieldChange:
 
 
 def list_differences(definition: Json, app: Json, *, whole: bool = False) -> list[FieldChange]:
-    """Return the fields that would change if `definition` were applied to `app`, which is what Marathon has now.
-
-    With `whole`, fields that the definition omits get their defaults. Otherwise they are ignored.
-    """
+    """Return the fields that would change if `definition` were applied to `app`, which is what Marathon has now."""
     before, after = _simulate_update(app, definition, whole=whole)
     names = dict.fromkeys((*after, *before))
     return [
@@ -76,9 +76,8 @@ def list_differences(definition: Json, app: Json, *, whole: bool = False) -> lis
 
 
 def diff_update(app: Json, definition: Json, *, whole: bool) -> list[str]:
-    """Return the lines of a unified diff of an app's YAML before and after an update. It is empty if nothing changes.
-
-    With `whole`, fields that the definition omits get their defaults. Otherwise they stay as they are.
+    """Return the lines of a unified diff of an app's YAML before and after an update. It is empty if nothing
+    changes.
     """
     return make_masked_diff(app["id"], *_simulate_update(app, definition, whole=whole))
 
@@ -114,8 +113,9 @@ def mask_secrets(value: Any, before: Any, name: str = "") -> Any:
 
 
 def format_contrast(before: object, after: object) -> tuple[str, str]:
-    """Format the old and the new value of a field for one line. If they are cut, their first difference stays
-    visible.
+    """Format the old and the new value of a field, so that both fit on one line.
+
+    Long values are truncated in such a way that their first difference stays visible.
     """
     texts = ["not set" if value is None else json.dumps(value, ensure_ascii=False) for value in (before, after)]
     common_prefix_length = sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], zip(*texts, strict=False)))
@@ -128,13 +128,15 @@ def format_contrast(before: object, after: object) -> tuple[str, str]:
 def _simulate_update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
     """Return the definition of an app or pod before and after an update, both in Marathon's normalized form.
 
-    `app` is what Marathon has now, and `definition` is the update. With `whole`, fields that the update omits get their
-    defaults. Otherwise they keep their values.
+    `app` is what Marathon has now, and `definition` is the update.
     """
     current, requested = definition_of(app), definition_of(definition)
-    # The model ignores `role`. Compare it all the same if this Marathon is new enough to store it.
+
+    # `without_ignored` drops the fields that the model does not store, and `role` is one of them. A newer Marathon does
+    # store the role, so keep it if the current definition has one.
     role = {"role": requested["role"]} if "role" in requested and "role" in current else {}
     requested = without_ignored("pod" if is_pod(current) else "app", requested) | role
+
     kept = {} if whole else current
     if is_pod(current):
         return _simulate_pod_update(current, {**kept, **requested, "id": current["id"]})

@@ -3,6 +3,9 @@
 Marathon stores a version of the definition for each change, and names it after the time of that change. It also keeps a
 log of events, such as "changed" and "crashed". From these two, this module works out what each version changed, who
 made it, whether it failed, and which version a rollback should return to.
+
+A `Spec` is a definition as JSON, and a "release" is the deployment of a new definition. Responses of Marathon come both
+as JSON and decoded; the decoded form is their `answer`.
 """
 
 from __future__ import annotations
@@ -57,8 +60,8 @@ class AppPast:
 def fetch_history(connection: ClusterConnection, name: str, limit: int) -> AppPast:
     """Return the latest `limit` versions and events of the app or pod `name`.
 
-    For one that has been destroyed, the result has only the events that Marathon still keeps. Raises NotFound if there
-    are none.
+    If the app or pod has been destroyed, the result has only the events that Marathon still keeps. Raises NotFound if
+    there are no such events.
     """
     id = absolute(name)
     try:
@@ -73,7 +76,10 @@ def fetch_history(connection: ClusterConnection, name: str, limit: int) -> AppPa
 
 
 class VersionHistory:
-    """The stored versions of one existing app or pod. Each definition takes a request, so it is fetched on demand."""
+    """The stored versions of one existing app or pod, which Marathon now reports as `present`.
+
+    Each definition takes a request, so it is fetched on demand.
+    """
 
     def __init__(self, marathon: MarathonClient, present: ShownSpec) -> None:
         self._marathon = marathon
@@ -119,8 +125,8 @@ class VersionHistory:
                 else:
                     change = "changed"
 
-            # A comparison cannot recognize a creation or a rollback, and the oldest version has nothing to be compared
-            # with.
+            # Take the kind of change from the event if a comparison cannot tell it. That is so for a creation, for a
+            # rollback, and for the oldest version, which has nothing to be compared with.
             if event.kind in ("created", "rolled-back") or not change:
                 change = event.kind
 
@@ -149,7 +155,7 @@ class VersionHistory:
         whose deployment never finished are skipped too. Volumes that a failed release has left behind do not count as a
         difference. Raises MesosctlError if no version qualifies.
         """
-        # Marathon may still have versions of an app with the same id that was destroyed.
+        # Ignore the versions from before the app was created. They belong to a destroyed app with the same id.
         created = max(self._find_versions_with_events("created"), default="")
         never_worked: list[Spec] = []
         # The consecutive versions, the newest first, that share the definition which is the best candidate so far.
@@ -160,7 +166,7 @@ class VersionHistory:
             if name < created:
                 break
 
-            # A rollback suspends a new app whose first release has failed, so that definition has never worked.
+            # If a new app's first release fails, its rollback suspends the app. Such a definition has never worked.
             if specs.is_suspended_by_rollback(definition):
                 never_worked.append(definition)
             if any(_is_same_except_instances(suspended, definition) for suspended in never_worked):
@@ -188,11 +194,13 @@ class VersionHistory:
         """Yield the name and definition of each version whose deployment was not cancelled, the newest first.
 
         If a later release enlarged or added volumes and then failed, its rollback has kept those volumes. They are
-        added to each earlier definition here, so that they do not look like a difference from the present one.
+        added to each earlier definition here, so that they do not look like a difference from the present definition.
         """
         unfinished = self._find_versions_with_events("cancelled")
         has_volumes = specs.has_volumes(self._present)
         grew_and_failed: list[Spec] = []
+
+        # `later` is the version that followed `name`, or "" for the newest.
         for later, name in pairwise(["", *self.names]):
             if has_volumes and later in self.failed:
                 failed = self.fetch_definition(later)

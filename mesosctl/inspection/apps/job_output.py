@@ -45,7 +45,9 @@ class RunOutput:
         self._tell = tell
         self._lines = lines
         self._offsets: dict[tuple[str, str], int] = {}
+        """How many bytes have been read, by task id and stream."""
         self._done: set[str] = set()
+        """The ids of the tasks whose output has been read to its end."""
         self._told = ""
 
     def follow(self, run_id: str) -> RunStatus:
@@ -85,6 +87,7 @@ class RunOutput:
                     continue
 
                 self._offsets[task, name] = part.next_offset
+                # "Chatter" is the routine messages that Apache Mesos' executor writes to a task's stderr.
                 self._write(name, without_chatter(part.data) if name == "stderr" else part.data)
                 if not part.data or part.next_offset >= part.size:
                     break

@@ -66,10 +66,11 @@ def copy_output(
     write: Write,
     tell: Callable[[str], None],
 ) -> None:
-    """Pass the output of one of a job's runs to `write`. Without `run_id`, use the latest run that has any.
+    """Pass the output of one of a job's runs to `write`. Without `run_id`, use the latest run that has a task.
 
     With `follow`, continue until the run has finished; a run without a task yet then qualifies too. Otherwise copy only
-    the run's last task. `lines` and `tell` are as in `RunOutput`. Raises MesosctlError.
+    the run's last task. With `lines`, start that many lines before the end. `tell` receives messages about the run,
+    such as why it is waiting. Raises MesosctlError.
     """
     runs = (run for run in reversed(merge_runs(fetch_job_with_runs(connection, id))) if run_id in (None, run.id))
     run = next((run for run in runs if run.tasks or (follow and not run.has_ended)), None)

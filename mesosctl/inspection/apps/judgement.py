@@ -3,9 +3,10 @@
 A release is a deployment of new code or configuration. It works once its instances run, are healthy, and are served at
 their URLs. While a command waits for that, it passes each "snapshot" (the apps' state at one poll) to a `Judgement`.
 
-A "symptom" is a sign of trouble, such as repeated crashes or an instance that cannot be placed. Our Marathon measures
-the symptoms, and the shared function `find_release_failure` decides whether they amount to a failure. Apache's Marathon
-and ours before 0.4 measure none, so for them the symptoms are derived from the snapshots here.
+A "symptom" is a sign of trouble, such as repeated crashes or an instance that cannot be placed. mesosctl's own Marathon
+measures the symptoms, and reports them in an app's `diagnosis`. `find_release_failure` decides whether they amount to a
+failure. The original Marathon measures none, and nor does ours before release 0.4. For those, the symptoms are derived
+from the snapshots here.
 """
 
 from __future__ import annotations
@@ -90,7 +91,10 @@ class Judgement:
                 raise ReleaseFailed(id, failure)
 
     def list_blocking_urls(self, app: AppState) -> list[AppUrl]:
-        """Return the app's URLs that are not served, and that keep its release from succeeding."""
+        """Return the app's URLs that are not served, and that keep its release from succeeding.
+
+        If the user knows that the app's labels cannot be served, only the faults of its tasks count.
+        """
         urls = app.required_urls(UrlState.NOT_SERVED)
         return [url for url in urls if url.reason in _ABOUT_TASKS] if app.id in self._known_unserved else urls
 
@@ -110,10 +114,9 @@ class _SymptomObserver:
         self._definitions = definitions
         self._clock = clock
         self._since: dict[tuple[str, ...], float] = {}
-        """When each symptom of the current snapshot first appeared. `_earlier` is the same for the previous
-        snapshot.
-        """
+        """When each symptom of the current snapshot first appeared, by the symptom's key."""
         self._earlier: dict[tuple[str, ...], float] = {}
+        """The same for the previous snapshot."""
         self._crashed: dict[str, set[tuple[str, str]]] = defaultdict(set)
         """The task id and time of each crash that has been seen, by app id."""
 
@@ -172,9 +175,7 @@ class _SymptomObserver:
             )
 
     def _observe_placement(self, snapshot: Snapshot, app: AppState, is_moving: bool) -> Iterator[Symptom]:
-        """Yield a symptom if Marathon cannot place an instance of the app, and nothing is happening that may change
-        that.
-        """
+        """Yield a symptom if Marathon cannot place an instance of the app, and no instance is starting or stopping."""
         obstacle = snapshot.describe_obstacle(app)
         cause = app.diagnosis.cause if app.diagnosis else ""
         if not obstacle or is_moving:
@@ -186,6 +187,7 @@ class _SymptomObserver:
         fix = ""
         if app.outdated and cause in ("resources", "ports", "no-offers"):
             fix = "request fewer resources, add an agent, or let old instances stop first: lower minimumHealthCapacity"
+        # The key has the instance counts (`summary`), so the duration starts over whenever they change.
         seconds = self._track_duration("placement", app.summary, app.id)
         yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle, seconds=seconds, fix=fix)
 

@@ -1,9 +1,11 @@
 """Keeps an app's or pod's persistent volumes when it is rolled back to an earlier definition.
 
-If a release has enlarged or added a volume, undoing that would destroy data. So a rollback deploys the earlier
-definition with the volumes as they are now, and these are called "kept". The label `KEPT_VOLUMES` records their earlier
-sizes, so that the user's file from before the release can still be applied. This module builds such definitions, and
-the messages about them.
+If a release (a deployment of a new definition) has enlarged or added a volume, undoing that would destroy data. So a
+rollback deploys the earlier definition with the volumes as they are now, and these are called "kept". The label
+`KEPT_VOLUMES` records their earlier sizes, with 0 for an added volume, so that the user's file from before the release
+can still be applied. This module builds such definitions, and the messages about them.
+
+A `Spec` is a definition as JSON, and a `RunSpec` is a parsed one.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ from mesosctl.shared.marathon_model.volume_names import with_volume_names_of
 
 
 def add_kept_volumes(marathon: MarathonClient, earlier: Spec, present: Spec) -> Spec:
-    """Return the definition `earlier`, with the volumes that the instances have gained or that have grown since.
+    """Return the definition `earlier`, with the volumes that have been added or enlarged since.
 
     This is the same definition that cancelling the deployment would leave.
     """
@@ -46,11 +48,11 @@ def has_larger_volumes(spec: Spec, earlier: Spec) -> bool:
 
 
 def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
-    """Return the definition from a user's file, `written`, with any volumes that rollbacks have kept and that it lacks.
+    """Return `written`, the definition in a user's file, with any volumes that rollbacks have kept and that it lacks.
 
-    This lets the user apply the file from before a failed release again. A volume that is even smaller than it was
-    before that release is left unchanged, so that Marathon refuses it. The result has the label `KEPT_VOLUMES` only if
-    volumes had to be enlarged or added.
+    This lets the user apply the file from before a failed release again. If the file gives a volume even less than its
+    size before that release, the volume is left as written, so that Marathon refuses to shrink it. The result has the
+    label `KEPT_VOLUMES` only if volumes had to be enlarged or added.
     """
     earlier_sizes = sizes_before(specs.labels_of(present))
     if not earlier_sizes:
@@ -109,9 +111,7 @@ def _describe_kept_volume(spec: RunSpec, name: str, size_before: int) -> str:
 
 
 def describe_kept_now(marathon: MarathonClient, earlier: Spec) -> list[str]:
-    """Return the messages of `describe_kept` for the definition that Marathon has now, after a rollback to
-    `earlier`.
-    """
+    """Return a message for each volume that Marathon has kept, now that it has rolled an app back to `earlier`."""
     try:
         return (
             describe_kept(earlier, specs.fetch_definition(marathon, earlier["id"]))
@@ -130,8 +130,8 @@ def list_volume_names(spec: Spec) -> list[str]:
 def _with_stored_names(new: RunSpec, old: RunSpec, *, added: set[str]) -> RunSpec:
     """Return `new` with its volumes named as they are in the stored definition `old`.
 
-    The volumes in `added`, which a failed release has added, are not matched. Otherwise a new volume at another path
-    could be mistaken for one of them that has moved, and would not start empty.
+    That matters for a volume that has moved to another path. The volumes in `added`, which a failed release has added,
+    are not matched. Otherwise a new volume could be mistaken for one of them that has moved, and would not start empty.
     """
     if not (isinstance(old, App) and isinstance(new, App) and old.container):
         return new
@@ -140,8 +140,9 @@ def _with_stored_names(new: RunSpec, old: RunSpec, *, added: set[str]) -> RunSpe
 
 
 def _with_volumes(spec: Spec, kept: RunSpec) -> Spec:
-    """Return the JSON definition `spec` with the volumes of `kept`, and with its labels if these record kept
-    volumes.
+    """Return the JSON definition `spec` with the volumes of `kept`.
+
+    If `kept` has the label `KEPT_VOLUMES`, its labels are taken over too.
     """
     labels = {"labels": kept.labels} if KEPT_VOLUMES in kept.labels else {}
     if isinstance(kept, Pod):
@@ -157,13 +158,14 @@ def _parse_if_persistent(spec: Spec) -> RunSpec | None:
     try:
         return parse(specs.definition_of(spec))
     except ModelError:
-        # This is a definition of Apache's Marathon, whose volumes never change.
+        # Only the original Marathon stores definitions that our parser rejects, and its volumes never change.
         return None
 
 
 def _fetch_existing_sizes(marathon: MarathonClient, id: str) -> VolumeSizes:
     """Return the size of each volume that the app's instances really have, by name. The largest instance counts."""
     try:
+        # A "resident" is an instance with persistent volumes. Its `site` lists them, and is None until they exist.
         sites = [resident.site for resident in Residents(marathon).list() if resident.app == id and resident.site]
     except ResidentsUnsupported:
         return {}

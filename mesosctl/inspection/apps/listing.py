@@ -51,9 +51,7 @@ def _make_row(shown: ShownSpec, state: AppState) -> ListedApp:
 
 
 def _sum_resource(spec: Spec, resource: str) -> float:
-    """Return how much of a resource one instance needs. For a pod, that is the sum of its containers and its
-    executor.
-    """
+    """Return how much of a resource one instance needs. For a pod, that is the sum of containers and executor."""
     parts = [container.get("resources") or {} for container in spec["containers"]] if specs.is_pod(spec) else [spec]
     return float(sum(part.get(resource, 0) for part in (*parts, spec.get("executorResources") or {})))
 

@@ -1,7 +1,8 @@
 """Reads the output of all instances of an app or pod for `mesosctl app logs`, like `tail` and `tail -f`.
 
-A "source" is one task whose files can be read. `logs.py` finds the sources and reads single files. This module chooses
-which sources to show, polls them, and picks up tasks that start later.
+A "source" is one task whose files can be read. `source.task` describes the task, and `source.task.task` is its id.
+`logs.py` finds the sources and reads single files. This module chooses which sources to show, polls them, and picks up
+tasks that start later.
 """
 
 from __future__ import annotations
@@ -77,11 +78,12 @@ class LogStream:
                     lines = reader.last(count)
                     yield self._make_log_lines(source, number, lines if self._follows else lines + reader.end())
             except MesosctlError as error:
-                # The agent may not know a task that is still staging. When following, it is tried again later.
+                # The agent may not know a task that is still staging (`young`). When following, it is tried again
+                # later.
                 if not self._follows or not source.task.young:
                     yield add_advice(error)
-                # The sandbox of an ended task may have been deleted. If others run, that does not make the command
-                # fail.
+                # The sandbox of an ended task may have been deleted. If other tasks run, that does not make the command
+                # fail. Any other error counts as a failure that has already been reported.
                 if self._present and source.ended:
                     self._open.pop(source, None)
                 else:
@@ -99,6 +101,7 @@ class LogStream:
 
             for source in list(self._open):
                 yield from self._read_new_lines(source)
+                # If the task has ended, close its files and yield their unfinished last lines.
                 if running is not None and source.task.task not in running:
                     for number, reader in enumerate(self._open.pop(source)):
                         yield self._make_log_lines(source, number, reader.end())
@@ -113,8 +116,8 @@ class LogStream:
             yield from self._report_if_persistent(source.task.task, error)
 
     def _open_new_tasks(self) -> set[str]:
-        """Start reading the tasks that have appeared since the last poll, and return the ids of all that have not
-        ended.
+        """Start reading the tasks that have appeared since the last poll. Return the ids of all tasks that still
+        run.
         """
         sources = self._list_sources()
         for source in sources:
@@ -141,7 +144,7 @@ class LogStream:
         return LogLines(source=source, file_number=file_number, lines=lines, needs_label=needs_label)
 
     def _report_if_persistent(self, task: str, error: MesosctlError) -> Iterator[MesosctlError]:
-        """Count a failure, and yield its error only when it has occurred `PATIENCE` times in a row.
+        """Count a failure, and yield its error only when it has occurred `FAILURES_BEFORE_REPORT` times in a row.
 
         The first failures are expected for a new task, because its agent learns of it later than Marathon does.
         """
