@@ -107,7 +107,8 @@ def detect_cluster_services(marathon: MarathonClient, cluster: DeclaredCluster |
     This is needed to check a change locally, when Marathon is too old to check it in a dry run.
     """
     if cluster:
-        has_ingress, has_names = bool(cluster.with_role(Role.INGRESS)), bool(cluster.with_role(Role.NAMES))
+        has_ingress = bool(cluster.with_role(Role.INGRESS))
+        has_names = bool(cluster.with_role(Role.NAMES))
     else:
         # `attached` means that an ingress, or a DNS server, is reading from this Marathon.
         ingress, names = marathon.routes("/"), marathon.names("/")
@@ -128,11 +129,13 @@ def _derive_access_without_overview(marathon: MarathonClient, cluster: DeclaredC
     The inventory says whether the cluster has an ingress and a DNS service. Without an inventory, each is assumed to
     exist if Marathon reports it as `attached`, which means that it is reading from Marathon.
     """
-    urls, warnings = list[AppUrl](), list[AppWarning]()
+    urls: list[AppUrl] = []
+    warnings: list[AppWarning] = []
+
     ingress = marathon.routes(id) if not cluster or cluster.with_role(Role.INGRESS) else None
     if ingress and (cluster or ingress.attached):
-        facts = _get_ingress_settings(marathon, cluster)
-        urls = [url for route in ingress.routes for url in _derive_route_urls(id, route, facts, cluster)]
+        settings = _get_ingress_settings(marathon, cluster)
+        urls = [url for route in ingress.routes for url in _derive_route_urls(id, route, settings, cluster)]
         warnings += [AppWarning(code=WarningCode.INGRESS_LABEL, message=text) for text in ingress.problems.get(id, ())]
 
     names_answer = marathon.names(id) if not cluster or cluster.with_role(Role.NAMES) else None
@@ -166,16 +169,18 @@ def _get_ingress_settings(marathon: MarathonClient, cluster: DeclaredCluster | N
 
 
 def _derive_route_urls(
-    id: str, answer: RouteAnswer, facts: IngressFacts, cluster: DeclaredCluster | None
+    id: str, answer: RouteAnswer, settings: IngressFacts, cluster: DeclaredCluster | None
 ) -> Iterator[AppUrl]:
     """Yield the URLs at which the ingress should serve one port of an app, each marked as unconfirmed.
 
     There is one for each of the route's host names. If the route has a service port, there is also one for each ingress
     host. A route in a load balancer group that this ingress does not serve yields at most an entry that says so.
     """
+    # The URLs are built with only the first of the route's paths.
     route = IngressRoute(id, answer.index, groups=answer.groups, hosts=answer.hosts, paths=answer.paths[:1])
-    if not facts.serves(route):
-        if facts.is_reported:
+    if not settings.serves(route):
+        # If the settings are only assumed defaults, the ingress may serve the group after all, so nothing is claimed.
+        if settings.is_reported:
             yield AppUrl(
                 url="",
                 port_index=route.index,
@@ -186,9 +191,9 @@ def _derive_route_urls(
             )
         return
 
-    host_names = dict(zip(facts.urls(route), route.hosts, strict=True))
+    host_names = dict(zip(settings.urls(route), route.hosts, strict=True))
     urls = list(host_names)
-    if cluster and answer.port and facts.allows(answer.port):
+    if cluster and answer.port and settings.allows(answer.port):
         urls += [f"{answer.mode}://{endpoint(host.address, answer.port)}" for host in cluster.with_role(Role.INGRESS)]
 
     for url in urls:
@@ -199,7 +204,7 @@ def _derive_route_urls(
             reason=UrlReason.NO_REPORT,
             message=_UNCONFIRMED,
             host_name=host_names.get(url, ""),
-            public=not facts.public_groups.isdisjoint(route.groups),
+            public=not settings.public_groups.isdisjoint(route.groups),
             required=url in host_names,
         )
 
@@ -232,4 +237,5 @@ def _has_cluster_certificate(cluster: DeclaredCluster, name: str) -> bool:
     hosts = (alias for host in cluster.with_role(Role.INGRESS) for alias in host.aliases)
     # A wildcard in a certificate stands for exactly one label of the name.
     wildcard = f"*.{name.partition('.')[2]}"
-    return not {name, wildcard}.isdisjoint((*settings.domains, *hosts))
+    certified_names = {*settings.domains, *hosts}
+    return name in certified_names or wildcard in certified_names

@@ -98,7 +98,9 @@ class ClusterConnection(ClusterApis):
         Any other Marathon that the environment selects is ignored.
         """
         connection = cls(MarathonSelection(inventory=str(cluster.path)))
-        connection.cluster, connection._url, connection._via_ssh = cluster, None, True
+        connection.cluster = cluster
+        connection._url = None
+        connection._via_ssh = True
         return connection
 
     @functools.cached_property
@@ -145,9 +147,9 @@ class ClusterConnection(ClusterApis):
         # Several threads may get here at once, because the agents are contacted in parallel.
         with self._catching_up:
             if not self._newest:
-                # If the local state belongs to another cluster with the same name, this one first gets a folder of its
-                # own.
-                catch_up(reload() if separate_state_folder(cluster) else cluster)
+                # If the state folder belongs to another cluster with the same name, ours first gets a new folder.
+                has_new_folder = bool(separate_state_folder(cluster))
+                catch_up(reload() if has_new_folder else cluster)  # fetches the secrets into the state folder
                 # Reload even if the fetch has failed, because a parallel command may have stored the secrets in the
                 # meantime.
                 self._newest = reload()
@@ -168,10 +170,12 @@ class ClusterConnection(ClusterApis):
         self.cluster = current
         if self._user is None:
             self.login = endpoints.find_login(current)
+
+        # Map each of the inventory's old logins to its successor. Any other login stays as it is.
         new_logins = dict(
             zip(endpoints.list_possible_logins(former, url), endpoints.list_possible_logins(current, url), strict=True)
         )
-        return self._connect_to_server(url, login and new_logins.get(login, login))
+        return self._connect_to_server(url, new_logins.get(login, login) if login else None)
 
     def require_inventory(self) -> DeclaredCluster:
         """Return the inventory's cluster. If there is none, raise a UsageError that explains how to select one."""
@@ -272,16 +276,17 @@ class ClusterConnection(ClusterApis):
         from mesosctl.clients.sandbox import AGENT_PORT, Agents
 
         login = self._resolve_login(user, "the agents") if user is not None else None
-        masters = list(filter(None, [self.marathon.master_url()]))
+        marathons_master = self.marathon.master_url()
+        masters = [marathons_master] if marathons_master else []
         port = AGENT_PORT
         if self.cluster:
             masters += endpoints.list_master_urls(self.cluster)
             port = self.cluster.mesos.agent.port
 
         def connect(url: str) -> HttpServer:
-            return self._connect_to_server(
-                url, endpoints.find_agent_login(self.cluster, url) if self.cluster and not login else login
-            )
+            if self.cluster and not login:
+                return self._connect_to_server(url, endpoints.find_agent_login(self.cluster, url))
+            return self._connect_to_server(url, login)
 
         return Agents(connect, masters, agent_port=port)
 

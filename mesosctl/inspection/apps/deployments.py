@@ -43,6 +43,8 @@ def find_by_name(marathon: MarathonClient, name: str) -> DeploymentAnswer | None
 
 def describe_running(marathon: MarathonClient, ids: Collection[str]) -> tuple[RunningDeployment, ...]:
     """Return a description of each deployment with one of these ids that is still in progress."""
+    if not ids:
+        return ()
     return tuple(
         RunningDeployment(
             id=deployment.id,
@@ -50,7 +52,7 @@ def describe_running(marathon: MarathonClient, ids: Collection[str]) -> tuple[Ru
             affected=deployment.affected,
             by=_find_author(marathon, deployment),
         )
-        for deployment in (marathon.deployments() if ids else ())
+        for deployment in marathon.deployments()
         if deployment.id in ids
     )
 
@@ -65,8 +67,8 @@ def are_locked_only_by_first_start(marathon: MarathonClient, ids: Collection[str
     if not locking or not all(set(deployment.affected) <= set(among) for deployment in locking):
         return False
 
-    changed = [id for deployment in locking for id in deployment.affected if id not in deployment.created]
-    return not any(state.instances for state in fetch_app_states(marathon, changed).values())
+    preexisting = [id for deployment in locking for id in deployment.affected if id not in deployment.created]
+    return not any(state.instances for state in fetch_app_states(marathon, preexisting).values())
 
 
 def refuse_release_of_volumes(marathon: MarathonClient, deployment: DeploymentAnswer) -> None:
@@ -82,5 +84,7 @@ def refuse_release_of_volumes(marathon: MarathonClient, deployment: DeploymentAn
 
 def _find_author(marathon: MarathonClient, deployment: DeploymentAnswer) -> str | None:
     """Return the user who started a deployment, from the history of its first app, or None if that is unknown."""
-    events = (event.answer for id in deployment.affected[:1] for event in marathon.history(id))
+    if not deployment.affected:
+        return None
+    events = (event.answer for event in marathon.history(deployment.affected[0]))
     return next((event.by for event in events if event.deployment == deployment.id), None)

@@ -64,7 +64,9 @@ def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool
     With `with_output`, the last output of a failing instance is included. That is optional because it may require a
     connection to the instance's agent.
     """
-    marathon, workload = connection.marathon, find(connection, name)
+    marathon = connection.marathon
+    workload = find(connection, name)
+    # Each item has the decoded response (`answer`), and the original JSON (`document`).
     queue = [item for item in marathon.queue_verbatim() if item.answer.id == workload.id]
     state = specs.state_of(marathon, workload, [item.answer for item in queue])
 
@@ -94,8 +96,8 @@ def list_version_names(connection: ClusterConnection, name: str) -> list[str]:
 
 def fetch_stored_version(connection: ClusterConnection, name: str, version: str) -> StoredVersion:
     """Return the definition that the app or pod `name` had in this version. Raises NotFound."""
-    id = absolute(name)
-    with suggesting(connection, id):
+    id = absolute(name)  # with a leading slash
+    with suggesting(connection, id):  # adds similar ids to a NotFound
         try:
             return StoredVersion(kind="app", definition=connection.marathon.app_at(id, version))
         except NotFound as no_app:

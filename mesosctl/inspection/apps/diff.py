@@ -36,20 +36,19 @@ from mesosctl.shared.marathon_model import (
     update_app,
     without_ignored,
 )
-from mesosctl.shared.marathon_model import app as fields
-from mesosctl.shared.marathon_model import app_parser as forms
+from mesosctl.shared.marathon_model import app as app_module
+from mesosctl.shared.marathon_model import app_parser as app_parser_module
 
 Json = dict[str, Any]
 
 _VALUE_COLUMNS = 60
 """The most characters that `format_old_and_new` uses for one value."""
-_KNOWN_FIELDS = frozenset(
-    name
-    for module in (fields, forms)
-    for member in vars(module).values()
+_MODEL_STRUCTS = [
+    member
+    for member in (*vars(app_module).values(), *vars(app_parser_module).values())
     if isinstance(member, type) and issubclass(member, msgspec.Struct)
-    for name in member.__struct_fields__
-)
+]
+_KNOWN_FIELDS = frozenset(name for struct in _MODEL_STRUCTS for name in struct.__struct_fields__)
 """The names of all fields of all structs in the model of apps, including the nested ones and the older forms."""
 _FREE_FORM_FIELDS = ("env", "labels", "options", "secrets")
 """The fields whose keys are chosen by the user, so an unknown key in them is not a field of a newer Marathon."""
@@ -106,10 +105,13 @@ def mask_secrets(value: Any, before: Any, name: str = "") -> Any:
     if not isinstance(value, str):
         return value
 
-    # "key" and "secret" are ordinary fields of Marathon's definitions.
+    # "key" and "secret" are ordinary field names in Marathon's definitions, so their values are not hidden.
     is_secret = name not in ("key", "secret") and _SECRET_NAME.search(name)
     shown = HIDDEN if is_secret else _URL_PASSWORD.sub(rf"\1{HIDDEN}", value)
-    return f"{shown} (changed)" if shown != value and before not in (None, value) else shown
+
+    is_masked = shown != value
+    has_changed = before is not None and before != value
+    return f"{shown} (changed)" if is_masked and has_changed else shown
 
 
 def format_contrast(before: object, after: object) -> tuple[str, str]:
@@ -118,9 +120,14 @@ def format_contrast(before: object, after: object) -> tuple[str, str]:
     Long values are truncated in such a way that their first difference stays visible.
     """
     texts = ["not set" if value is None else json.dumps(value, ensure_ascii=False) for value in (before, after)]
-    common_prefix_length = sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], zip(*texts, strict=False)))
+    equal_pairs = takewhile(lambda pair: pair[0] == pair[1], zip(*texts, strict=False))
+    common_prefix_length = len(list(equal_pairs))
+
+    # Drop most of a long common beginning, except for some context before the first difference.
     if max(map(len, texts)) > _VALUE_COLUMNS and common_prefix_length > _VALUE_COLUMNS // 2:
-        texts = [f"…{text[common_prefix_length - _VALUE_COLUMNS // 3 :]}" for text in texts]
+        context_length = _VALUE_COLUMNS // 3
+        texts = [f"…{text[common_prefix_length - context_length :]}" for text in texts]
+
     first, second = (text if len(text) <= _VALUE_COLUMNS else f"{text[: _VALUE_COLUMNS - 1]}…" for text in texts)
     return first, second
 
@@ -151,22 +158,22 @@ def _simulate_update(app: Json, definition: Json, *, whole: bool) -> tuple[Json,
         new = old
     before, after = app_json(old), app_json(new)
 
-    # The model has dropped the fields of newer Marathons. Put them back as they are written: unknown fields, and known
-    # ones that differ only in an unknown field inside them.
+    # The model has dropped the fields that only a newer Marathon knows. Put them back as they are written.
     for name in dict.fromkeys((*current, *requested)):
-        if name not in _KNOWN_FIELDS:
-            pair = current.get(name), requested.get(name, kept.get(name))
-        elif (
-            name in requested
-            and before.get(name) == after.get(name)
-            and _extract_unknown_in_field(requested, name) != _extract_unknown_in_field(current, name)
-        ):
-            pair = current.get(name), requested[name]
-        else:
-            continue
-        for side, value in zip((before, after), pair, strict=True):
-            if value is not None:
-                side[name] = value
+        if name in _KNOWN_FIELDS:
+            # A known field may contain unknown ones. Put it back only if those are its only change.
+            looks_unchanged = name in requested and before.get(name) == after.get(name)
+            if not looks_unchanged:
+                continue
+            if _extract_unknown_in_field(requested, name) == _extract_unknown_in_field(current, name):
+                continue
+
+        old_value = current.get(name)
+        new_value = requested.get(name, kept.get(name))
+        if old_value is not None:
+            before[name] = old_value
+        if new_value is not None:
+            after[name] = new_value
     return before, after
 
 

@@ -11,7 +11,7 @@ as JSON and decoded; the decoded form is their `answer`.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import pairwise, zip_longest
 from typing import Any
 
 from mesosctl.clients import specs
@@ -72,7 +72,8 @@ def fetch_history(connection: ClusterConnection, name: str, limit: int) -> AppPa
         versions, events = (), connection.marathon.history(id)
         if not events:
             raise
-    return AppPast(id=id, versions=versions, events=tuple(events[::-1][:limit]))
+    newest_first = events[::-1]
+    return AppPast(id=id, versions=versions, events=tuple(newest_first[:limit]))
 
 
 class VersionHistory:
@@ -110,13 +111,13 @@ class VersionHistory:
         events_by_version = {
             event.answer.version: event.answer for event in self.events if event.answer.kind in CHANGES
         }
-        for name, earlier in list(zip(self.names, [*self.names[1:], None], strict=False))[:limit]:
-            event, changed_fields, change = events_by_version.get(name, EventAnswer()), list[FieldChange](), ""
+        for name, earlier in list(zip_longest(self.names, self.names[1:]))[:limit]:
+            event = events_by_version.get(name, EventAnswer())
+            changed_fields: list[FieldChange] = []
+            change = ""
             if earlier:
-                before, after = (
-                    _strip_generated_fields(self.fetch_definition(earlier)),
-                    _strip_generated_fields(self.fetch_definition(name)),
-                )
+                before = _strip_generated_fields(self.fetch_definition(earlier))
+                after = _strip_generated_fields(self.fetch_definition(name))
                 changed_fields = list(_diff_leaves("", mask_secrets(before, before), mask_secrets(after, before)))
                 if not changed_fields:
                     change = "restarted"
@@ -156,14 +157,14 @@ class VersionHistory:
         difference. Raises MesosctlError if no version qualifies.
         """
         # Ignore the versions from before the app was created. They belong to a destroyed app with the same id.
-        created = max(self._find_versions_with_events("created"), default="")
+        created_at = max(self._find_versions_with_events("created"), default="")
         never_worked: list[Spec] = []
         # The consecutive versions, the newest first, that share the definition which is the best candidate so far.
         candidates: list[str] = []
         candidate_definition: Spec = {}
 
         for name, definition in self._iterate_finished_versions():
-            if name < created:
+            if name < created_at:
                 break
 
             # If a new app's first release fails, its rollback suspends the app. Such a definition has never worked.
@@ -173,12 +174,13 @@ class VersionHistory:
                 continue
 
             if _is_same_except_instances(self._present, definition):
+                # The app had its present definition before the candidates too. They are the answer unless they failed.
                 if candidates and not self.failed.intersection(candidates):
                     break
                 # Any candidates have failed and were undone by a return to this definition. Look further back.
                 candidates = []
             elif candidates and not _is_same_except_instances(candidate_definition, definition):
-                break
+                break  # This is a third definition, so the candidates are complete.
             else:
                 candidates.append(name)
                 candidate_definition = definition
@@ -196,23 +198,23 @@ class VersionHistory:
         If a later release enlarged or added volumes and then failed, its rollback has kept those volumes. They are
         added to each earlier definition here, so that they do not look like a difference from the present definition.
         """
-        unfinished = self._find_versions_with_events("cancelled")
+        cancelled = self._find_versions_with_events("cancelled")
         has_volumes = specs.has_volumes(self._present)
         grew_and_failed: list[Spec] = []
 
         # `later` is the version that followed `name`, or "" for the newest.
         for later, name in pairwise(["", *self.names]):
             if has_volumes and later in self.failed:
-                failed = self.fetch_definition(later)
-                was_undone = later in unfinished or not _is_same_except_instances(self._present, failed)
-                if was_undone and has_larger_volumes(failed, self.fetch_definition(name)):
-                    grew_and_failed.append(failed)
-            if name in unfinished:
+                failed_definition = self.fetch_definition(later)
+                was_undone = later in cancelled or not _is_same_except_instances(self._present, failed_definition)
+                if was_undone and has_larger_volumes(failed_definition, self.fetch_definition(name)):
+                    grew_and_failed.append(failed_definition)
+            if name in cancelled:
                 continue
 
             definition = self.fetch_definition(name)
-            for failed in grew_and_failed:
-                definition = add_volumes_of_failed_release(definition, failed, self._present)
+            for failed_definition in grew_and_failed:
+                definition = add_volumes_of_failed_release(definition, failed_definition, self._present)
             yield name, definition
 
     def make_rollback_definition(self, version: str) -> Spec:

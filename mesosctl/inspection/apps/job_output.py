@@ -97,6 +97,7 @@ class RunOutput:
         for task in run.tasks:
             if task.id in self._done:
                 continue
+            # Only the latest attempt of a run can still be running.
             has_ended = task is not run.tasks[-1] or run.status not in (RunState.STARTING, RunState.ACTIVE)
             try:
                 self.copy_new_output(task.id)

@@ -72,7 +72,8 @@ def copy_output(
     the run's last task. With `lines`, start that many lines before the end. `tell` receives messages about the run,
     such as why it is waiting. Raises MesosctlError.
     """
-    runs = (run for run in reversed(merge_runs(fetch_job_with_runs(connection, id))) if run_id in (None, run.id))
+    newest_first = reversed(merge_runs(fetch_job_with_runs(connection, id)))
+    runs = (run for run in newest_first if run_id is None or run.id == run_id)
     run = next((run for run in runs if run.tasks or (follow and not run.has_ended)), None)
     if run is None or run.id is None:
         what = f"{id} has no output for run {run_id}" if run_id else f"{id} has no output yet: no run has been launched"

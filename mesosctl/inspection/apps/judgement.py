@@ -25,7 +25,7 @@ from mesosctl.shared.marathon_model.answers.ports import AppPort
 from mesosctl.shared.marathon_model.answers.release import ReleaseFailure, find_release_failure
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 
-_INTERVAL, _DELAY = 60, 15
+_DEFAULT_INTERVAL, _DEFAULT_DELAY = 60, 15
 """Marathon's defaults for the seconds between two health checks, and before the first one that an agent runs."""
 _ABOUT_TASKS = (UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE)
 """The reasons for an unserved URL that lie with the app's tasks, and not with its labels."""
@@ -39,7 +39,11 @@ class ReleaseFailed(DeploymentError):
         self.id = id
         self.reason = failure.message
         symptom = failure.symptom
-        self.instance = Instance(symptom.task_id, "", symptom.host, agent=symptom.agent_id) if symptom.task_id else None
+        self.instance = (
+            Instance(task=symptom.task_id, state="", host=symptom.host, agent=symptom.agent_id)
+            if symptom.task_id
+            else None
+        )
         """The instance whose output may explain the failure, if there is one."""
 
 
@@ -70,7 +74,7 @@ class Judgement:
     def check(self, snapshot: Snapshot) -> None:
         """Raise ReleaseFailed if the symptoms of any app in this snapshot show that its release has failed."""
         observed = self._observer.observe(snapshot)
-        if snapshot.outage:
+        if snapshot.outage:  # Marathon did not respond, so the snapshot is out of date.
             return
 
         for id, app in snapshot.apps.items():
@@ -150,14 +154,18 @@ class _SymptomObserver:
         if app.diagnosis:
             crashes = app.crash_loop.in_a_row if app.crash_loop else 0
         else:
+            # This Marathon reports only the latest failure, so count the different ones that the polls have seen.
             self._crashed[app.id].add((failure.task, failure.at))
             crashes = len(self._crashed[app.id])
         yield _make_crash_symptom(failure, crashes)
 
     def _observe_health(self, app: AppState) -> Iterator[Symptom]:
         """Yield a symptom for each new, running instance that has not passed its health checks."""
+        if not app.checked:  # it has no health checks
+            return
+
         checks = _list_health_checks(self._definitions.get(app.id, {}))
-        for instance in filter(_is_unproven, app.instances if app.checked else ()):
+        for instance in filter(_is_unproven, app.instances):
             is_diagnosed = app.status == AppStatus.UNHEALTHY and app.cause
             unanswered = f"no health check has passed on {instance.host}"
             if app.waits_for == WaitsFor.HEALTH_CHECK:
@@ -167,7 +175,9 @@ class _SymptomObserver:
                 reason=app.cause if is_diagnosed else unanswered,
                 seconds=self._track_duration("health", *instance.tasks),
                 start_seconds=max((_get_initial_delay(check, instance) for check in checks), default=0),
-                interval_seconds=max((check.get("intervalSeconds") or _INTERVAL for check in checks), default=0),
+                interval_seconds=max(
+                    (check.get("intervalSeconds") or _DEFAULT_INTERVAL for check in checks), default=0
+                ),
                 task_id=instance.task,
                 host=instance.host,
                 agent_id=instance.agent,
@@ -228,5 +238,6 @@ def _get_initial_delay(check: Mapping[str, Any], instance: Instance) -> float:
 
     Marathon starts the checks that it runs itself immediately. Those that an agent runs wait for `delaySeconds`.
     """
-    is_marathons = check.get("protocol", "HTTP") in ("HTTP", "HTTPS", "TCP") and not instance.containers
-    return 0.0 if is_marathons else float(check.get("delaySeconds", _DELAY))
+    is_pod_instance = bool(instance.containers)
+    is_run_by_marathon = check.get("protocol", "HTTP") in ("HTTP", "HTTPS", "TCP") and not is_pod_instance
+    return 0.0 if is_run_by_marathon else float(check.get("delaySeconds", _DEFAULT_DELAY))

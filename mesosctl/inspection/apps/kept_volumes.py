@@ -59,18 +59,17 @@ def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
         return written
 
     written = specs.without_labels(written, KEPT_VOLUMES)
-    old, new = _parse_if_persistent(present), _parse_if_persistent(written)
-    if old is None or new is None:
+    stored, from_file = _parse_if_persistent(present), _parse_if_persistent(written)
+    if stored is None or from_file is None:
         return written
 
-    requested = _with_stored_names(
-        new, old, added={name for name, earlier_size in earlier_sizes.items() if not earlier_size}
-    )
+    added = {name for name, earlier_size in earlier_sizes.items() if not earlier_size}
+    requested = _with_stored_names(from_file, stored, added=added)
     requested_sizes = defined_sizes(requested)
+
     keepable = {name for name, earlier_size in earlier_sizes.items() if requested_sizes.get(name, 0) >= earlier_size}
-    kept = with_kept_volumes(
-        requested, old, {name: size for name, size in defined_sizes(old).items() if name in keepable}
-    )
+    sizes_to_keep = {name: size for name, size in defined_sizes(stored).items() if name in keepable}
+    kept = with_kept_volumes(requested, stored, sizes_to_keep)
     return written if kept == requested else _with_volumes(written, kept)
 
 
@@ -80,13 +79,14 @@ def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
     if old is None or new is None:
         return []
 
-    sizes, is_labelled = defined_sizes(old), KEPT_VOLUMES in new.labels
+    earlier_sizes = defined_sizes(old)
+    is_labelled = KEPT_VOLUMES in new.labels
     # A rollback by an older Marathon sets no label, so the user has to keep the volume in the file.
     reminder = "" if is_labelled else ", which has to stay in its file"
     return [
-        _describe_kept_volume(new, name, sizes.get(name, 0)) + reminder
+        _describe_kept_volume(new, name, earlier_sizes.get(name, 0)) + reminder
         for name, size in defined_sizes(new).items()
-        if size > sizes.get(name, 0)
+        if size > earlier_sizes.get(name, 0)
     ]
 
 
@@ -97,10 +97,10 @@ def describe_beyond_file(written: Spec, present: Spec) -> list[str]:
     kept = _parse_if_persistent(with_volumes_of_rollbacks(written, present))
     if kept is None:
         return []
-    floors = sizes_before(kept.labels)
+    earlier_sizes = sizes_before(kept.labels)
     return [
-        f"{_describe_kept_volume(kept, name, floor)}, from a release that was rolled back"
-        for name, floor in floors.items()
+        f"{_describe_kept_volume(kept, name, earlier_size)}, from a release that was rolled back"
+        for name, earlier_size in earlier_sizes.items()
     ]
 
 
@@ -112,19 +112,17 @@ def _describe_kept_volume(spec: RunSpec, name: str, size_before: int) -> str:
 
 def describe_kept_now(marathon: MarathonClient, earlier: Spec) -> list[str]:
     """Return a message for each volume that Marathon has kept, now that it has rolled an app back to `earlier`."""
+    if not specs.has_volumes(earlier):
+        return []
     try:
-        return (
-            describe_kept(earlier, specs.fetch_definition(marathon, earlier["id"]))
-            if specs.has_volumes(earlier)
-            else []
-        )
+        return describe_kept(earlier, specs.fetch_definition(marathon, earlier["id"]))
     except NotFound:
         return []
 
 
 def list_volume_names(spec: Spec) -> list[str]:
-    resident = _parse_if_persistent(spec)
-    return list(defined_sizes(resident)) if resident else []
+    parsed = _parse_if_persistent(spec)
+    return list(defined_sizes(parsed)) if parsed else []
 
 
 def _with_stored_names(new: RunSpec, old: RunSpec, *, added: set[str]) -> RunSpec:

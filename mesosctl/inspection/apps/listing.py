@@ -33,7 +33,7 @@ def list_apps(connection: ClusterConnection, *, label: str | None, part: str | N
     Either filter may be None. The order is otherwise Marathon's.
     """
     marathon = connection.marathon
-    apps = marathon.apps(label=label, id=part, embed=STATE)
+    apps = marathon.apps(label=label, id=part, embed=STATE)  # `embed` adds each app's tasks and other state
     pods = [pod for pod in marathon.pods() if (part or "").lower() in pod.id]
     if label:
         pods = [pod for pod in pods if specs.has_labels(specs.labels_of(pod.spec), label)]
@@ -42,11 +42,11 @@ def list_apps(connection: ClusterConnection, *, label: str | None, part: str | N
     return [_make_row(workload, states_by_id[workload.id]) for workload in (*apps, *pods)]
 
 
-def _make_row(shown: ShownSpec, state: AppState) -> ListedApp:
-    spec = shown.spec
+def _make_row(workload: ShownSpec, state: AppState) -> ListedApp:
+    spec = workload.spec
     cpus, mem = _sum_resource(spec, "cpus"), _sum_resource(spec, "mem")
     return ListedApp(
-        state=state, kind=shown.kind, cpus=cpus, mem=mem, runs=_describe_what_runs(spec), document=shown.document
+        state=state, kind=workload.kind, cpus=cpus, mem=mem, runs=_describe_what_runs(spec), document=workload.document
     )
 
 

@@ -57,10 +57,9 @@ class LogStream:
         sources = self._list_sources()
         self._seen = {source.task.task for source in sources}
         self._present = [source for source in sources if not source.ended]
-        self._first = [*self._present, *(source for source in sources if source.crashed)] or sources[:1]
-        """The sources to begin with: the current tasks and a recently crashed one, or else the latest task that
-        exited.
-        """
+        crashed = [source for source in sources if source.crashed]
+        self._first = [*self._present, *crashed] or sources[:1]
+        """The sources to begin with: the running tasks and a recently crashed one, or else the latest that exited."""
 
     @property
     def is_empty(self) -> bool:
@@ -76,7 +75,9 @@ class LogStream:
             try:
                 for number, reader in enumerate(self._open_readers(source)):
                     lines = reader.last(count)
-                    yield self._make_log_lines(source, number, lines if self._follows else lines + reader.end())
+                    if not self._follows:
+                        lines = lines + reader.end()  # the unfinished last line, if any
+                    yield self._make_log_lines(source, number, lines)
             except MesosctlError as error:
                 # The agent may not know a task that is still staging (`young`). When following, it is tried again
                 # later.
