@@ -44,13 +44,15 @@ class Refill(Plan):
     """The plan to start some empty servers next to the survivors."""
 
     servers: Minority
+    """Which ZooKeeper servers are survivors, which are empty, and which of the empty ones are `needed` for a quorum."""
     survivors: Mapping[str, ServerState]
-    """The servers that have data, the newest first."""
+    """The servers that have data, by host name. The one with the newest data comes first."""
     losses: Losses
-    """The tasks and volumes that the newest survivor's data does not know, and that Marathon will give up."""
+    """The tasks and volumes that are missing from the newest survivor's data. Marathon will kill or release them."""
 
     @property
     def newest(self) -> str:
+        """The name of the survivor with the newest data."""
         return next(iter(self.survivors))
 
 
@@ -66,6 +68,7 @@ class RefillServers(Operation[Refill, Outcome]):
     """Sets up just enough empty ZooKeeper servers for a quorum, and starts them with the survivors."""
 
     action = "recover quorum"
+    # No command's `--accept` is recommended when a safety check refuses this operation.
     accepts_with = ""
 
     def plan(self, context: ClusterReader) -> Refill:
@@ -96,8 +99,10 @@ class RefillServers(Operation[Refill, Outcome]):
         return Impact(is_watched=False)  # Marathon cannot answer, and no task is touched
 
     def apply(self, plan: Refill, context: ClusterWriter) -> Outcome:
+        """Stop the empty servers, install those that a quorum needs, and start them together with the survivors."""
         servers = plan.servers
-        # Servers that have only lost a disk may be running.
+        # An empty server that has only lost its disk may still be running. `AGAIN` is the advice that is shown if a
+        # host fails.
         run_steps(_select_hosts(context, servers.empty), make_stop_steps("zookeeper"), AGAIN)
         run_steps(_select_hosts(context, servers.needed), _make_install_steps(), AGAIN)
         run_steps(_select_hosts(context, (*servers.survivors, *servers.needed)), _make_start_steps(), AGAIN)
@@ -113,6 +118,7 @@ def _require_minority(context: ClusterReader) -> Minority:
     if servers := minority.find_minority(cluster, facts):
         return servers
 
+    # If the diagnosis finds another kind of disaster, raise that instead of the general error below.
     refuse(disasters.diagnose(cluster, facts, context.unreachable))
     raise RefusedError(
         "ZooKeeper does not need empty servers to regain its quorum; nothing was changed",
@@ -135,14 +141,15 @@ def _require_same_members(context: ClusterReader, servers: Minority) -> None:
 
 
 def _select_hosts(context: Reader, names: tuple[str, ...]) -> Reader:
-    """Return a context for these hosts, in which the safety checks of `OVERRIDDEN` are accepted."""
+    """Return a context for these hosts, in which the safety checks of `OVERRIDDEN_CHECKS` are overridden."""
     return context.on(*map(context.cluster.host, names)).accepting(*OVERRIDDEN)
 
 
 def _make_install_steps() -> list[Step]:
     """Return the steps that install and configure ZooKeeper on an empty host.
 
-    Mesos is not installed, because its version may differ from the survivors'. `bootstrap` knows how to upgrade.
+    Mesos is not installed, because the inventory's version may differ from the one on the survivors. That is left to
+    `bootstrap`, which knows how to upgrade.
     """
     stages = (
         tasks.get_stage("access"),

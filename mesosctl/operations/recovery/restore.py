@@ -5,7 +5,14 @@ It stops the services that use ZooKeeper, writes the masters' and Marathon's sta
 instance is "held": Marathon creates the volumes, but starts no task. Running the command again resumes an interrupted
 restore.
 
-Whatever the cluster has and the backup lacks is lost, so the operator has to accept that first.
+Whatever the cluster has and the backup lacks is lost. Each kind of loss causes a "refusal", which stops the restore
+unless the operator overrides it with `--accept ID`.
+
+Other words used here:
+
+- The "trash" is where an agent keeps the old contents of a replaced volume for a while.
+- "Outgrowing" is the move from the bundled runtime (mesosctl's own Mesos) to another Mesos. An `Arrival` is the backup
+  as adapted for that move, with a list of what will work differently.
 """
 
 from __future__ import annotations
@@ -52,8 +59,11 @@ from mesosctl.support.text import list_some
 from mesosctl.tasks.safety_checks import runtime, zookeeper_state
 from mesosctl.transport import TransportError
 
+# The ids of the refusals, for `--accept`.
 LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"
 EMPTY_VOLUMES = "empty-volumes"
+
+# The advice that is shown after the different failures.
 NOT_STOPPED = (
     "Nothing was restored: a running Marathon would write its own state. Run this again, or go back with "
     "mesosctl start-cluster. If a host is permanently gone, remove it from the inventory first."
@@ -71,7 +81,7 @@ class RestorePlan(Plan):
     resumed: bool
     """Whether this continues an interrupted restore."""
     others: list[str]
-    """The trees of other programs in ZooKeeper that the backup has and the cluster lacks."""
+    """The ZooKeeper trees of programs other than Mesos and Marathon that the backup has and the cluster lacks."""
     lost: trees.Lost
     """The apps and settings that the backup lacks, or has in another version."""
     empty_volumes: Sequence[str]
@@ -83,21 +93,24 @@ class RestorePlan(Plan):
     workloads: Workloads = field(default_factory=Workloads)
     """The tasks and volumes that the agents have now."""
     losses: Losses = field(default_factory=Losses)
-    """Those of them that the restored Marathon will give up."""
+    """The part of `workloads` that the restored Marathon will kill or release."""
     ending_runs: Sequence[tuple[str, str]] = ()
     """The active job runs that the backup lacks, each as the id of the job and that of the run."""
     filled: Sequence[SavedVolume] = ()
-    """The volumes that will be filled from the backup. Its other volumes still exist, and keep their newer data."""
+    """The volumes that will be filled from the backup.
+
+    The other volumes in the backup still exist in the cluster, and keep their newer data.
+    """
     only_fills: bool = False
     """Whether an earlier restore has done everything but fill the volumes."""
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """By app, the hostname of each restored instance."""
+    """By app id, the host on which each restored instance runs."""
     has_trash: bool = True
     """Whether the agents have a trash, in which they keep the old contents of a replaced volume for a while."""
     fills: Sequence[Fill] = ()
     """The size and the possible destination of each volume in `filled`."""
     cost: FillCost = field(default_factory=FillCost)
-    """What filling them means for the agents' disks."""
+    """What filling the volumes means for the agents' disks."""
     previous: Sequence[tuple[str, str]] = ()
     """If there is no trash: the host and the path at which the old contents of each replaced volume are set aside."""
     arrival: outgrowing.Arrival | None = None
@@ -117,6 +130,8 @@ class RestorePlan(Plan):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Restored(Outcome):
+    """The result of a restore: the apps that started with an empty volume, and the volumes that were filled."""
+
     empty_volumes: Sequence[str]
     filled: Sequence[SavedVolume] = ()
 
@@ -146,11 +161,13 @@ class Restore(Operation[RestorePlan, Restored]):
     replaced: Collection[str] = ()
     """Apps and groups whose volumes are filled even if they still exist."""
     logins: outgrowing.OldLogins = field(default_factory=outgrowing.OldLogins)
+    """The user names and Docker registries of the backup's cluster, whose credentials are not restored."""
     action = "restore"
 
     def preconditions(self) -> Sequence[Precondition]:
         return [
             self._check_backup_intact,
+            # The hosts of ZooKeeper, the masters and Marathon must all be reachable.
             require_reachable(*DECISIVE),
             lambda context: check_marathon_kind(context.cluster, context.facts, self.data),
             self._check_can_fill,
@@ -172,7 +189,7 @@ class Restore(Operation[RestorePlan, Restored]):
     def _build_plan(self, context: ClusterReader, *, zookeeper_serves: bool) -> RestorePlan:
         """Compare the backup with what ZooKeeper and the agents have now, and return the plan.
 
-        If ZooKeeper does not serve, its data counts as empty.
+        If ZooKeeper has no quorum (`zookeeper_serves` is False), its data counts as empty.
         """
         present = Data({}, {})
         if zookeeper_serves:
@@ -201,12 +218,14 @@ class Restore(Operation[RestorePlan, Restored]):
 
         if arrival and interrupted is None:
             outgrowing.require_empty(context.cluster, present)
+
         workloads = orphaned_workloads.gather_workloads(context)
         restored_data = self._fit_to_cluster(backup, present, workloads)
         framework = trees.choose_framework_id(restored_data, present, workloads.summary)
         agent_losses = orphaned_workloads.compute_losses(
             context, workloads, restored_data, framework, former=trees.find_framework_id(present)
         )
+
         lost = trees.find_losses(present, backup)
         # An app that still has tasks is lost too, even if ZooKeeper no longer knows it.
         unknown_apps = {task.app for task in agent_losses.tasks if task.app} - trees.list_app_versions(backup).keys()
@@ -252,7 +271,10 @@ class Restore(Operation[RestorePlan, Restored]):
                 yield volume.host, place
 
     def _fit_to_cluster(self, backup: Data, present: Data, workloads: Workloads) -> Data:
-        """Return the backup's data with each instance on its present volumes, and held if those are to be filled."""
+        """Return the backup's data, changed so that each instance uses the volumes that it has in the cluster now.
+
+        Instances whose volumes are to be filled are marked as held.
+        """
         filling = instances.Filling()
         if self.saved:
             filling = instances.Filling(
@@ -263,7 +285,9 @@ class Restore(Operation[RestorePlan, Restored]):
         return instances.fit_instances(backup, present, workloads.summary, filling)
 
     def _select_unfilled(self, data: Data) -> list[SavedVolume]:
-        """Return the saved volumes whose instances are held in `data`, a state of Marathon, until they are filled."""
+        """Return the saved volumes that are still to be filled, because Marathon's state `data` holds their
+        instances.
+        """
         if not self.saved:
             return []
         held = instances.find_unfilled_instances(data, self.saved.hold_reason)
@@ -305,6 +329,8 @@ class Restore(Operation[RestorePlan, Restored]):
             empty = self._restore_state(plan, context)
         self._fill_volumes(context)
 
+        # An instance on a drained agent may be unable to start, so `await_tasks` needs to know each app's drained
+        # hosts.
         drained = find_drained_hosts(context)
         waiting = {app: [drained[name] for name in names if name in drained] for app, names in plan.places.items()}
         with context.apis() as apis:
@@ -366,6 +392,7 @@ class Restore(Operation[RestorePlan, Restored]):
         # Marathon cannot be asked if ZooKeeper has lost its data.
         with context.apis() as apis, suppress(TransportError, Unavailable):
             try:
+                # This request only tests whether Marathon has the API for "residents", its instances with volumes.
                 Residents(apis.marathon).list()
             except ResidentsUnsupported as error:
                 raise RefusedError(f"the backup has volumes, and {error.what}", fix=error.fix) from None
@@ -379,6 +406,7 @@ def check_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts], data: Data
     """Raise RefusedError if the backup has apps, jobs or secrets of another kind of Marathon than the cluster's."""
     if not (trees.list_app_versions(data) or trees.list_jobs(data) or trees.list_secrets(data)):
         return
+    # Only the bundled Marathon has the `REGISTRY` node.
     saved = MarathonKind.BUNDLED if trees.REGISTRY in data.marathon else MarathonKind.APACHE
     present = runtime.detect_marathon_kind(cluster, facts)
     if saved is not present:
@@ -390,8 +418,9 @@ def check_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts], data: Data
 
 @contextmanager
 def _open_for_writing(context: ClusterWriter, what: str) -> Iterator[znodes.ZooKeeper]:
-    """Announce that `what` is being written, and yield a ZooKeeper client. On failure, warn of the unfinished
-    restore.
+    """Announce that `what` is being written, and yield a ZooKeeper client.
+
+    After a failure, warn that the restore is unfinished.
     """
     context.events.say(f"Writing {what}")
     context.record_change(what, context.cluster.with_role(Role.ZOOKEEPER)[0].name)
@@ -406,7 +435,7 @@ def _open_for_writing(context: ClusterWriter, what: str) -> Iterator[znodes.ZooK
 def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     """Raise MesosctlError if this machine has other ZooKeeper credentials than the cluster's services.
 
-    Without this check, that would show only after the services had been stopped.
+    Without this check, the mismatch would show only after the services had been stopped.
     """
     if any(refusal.id == "zookeeper-login" for refusal in zookeeper_state.find_refusals(cluster, facts)):
         raise MesosctlError(
@@ -420,8 +449,8 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
     """Raise RestoreRefusal unless the operator has accepted everything that the restore would lose.
 
     `made` is the time of the backup, and `result` tells in the message what has happened so far. A resumed restore has
-    already replaced the apps and settings, so those need not be accepted again. Volumes do, because none is released
-    before a restore ends.
+    already replaced the apps and settings, so their loss need not be accepted again. The loss of volumes must be
+    accepted again, because no volume is released before a restore ends.
     """
     save = "`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now"
     fix = "set them up again afterwards" if plan.starts_zookeeper else save

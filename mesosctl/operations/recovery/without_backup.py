@@ -1,7 +1,8 @@
 """`mesosctl recover without-backup`: starts a new, empty Marathon after ZooKeeper has lost its data.
 
-The tasks of the former Marathon keep running, so that they serve until the operator has deployed the apps again. A
-second call of the command, with `end_tasks`, then kills them.
+A "former" Marathon is one whose state was lost. Its tasks keep running, so that they serve until the operator has
+deployed the apps again. A second call of the command, with `end_tasks`, then kills them. The framework ids of former
+Marathons are stored in ZooKeeper as "abandoned", which is how that second call finds their tasks.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from mesosctl.operations.recovery.restore import check_login
 from mesosctl.operations.refusals import refuse
 
 AGAIN = "Run the same command again."
+"""The advice that is shown if a host fails."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,9 +44,12 @@ class FreshStart(Plan):
 @dataclass
 class WithoutBackup(Operation[FreshStart, Outcome]):
     end_tasks: bool
+    """Whether to kill the tasks of former Marathons."""
     action = "recover without-backup"
 
     def preconditions(self) -> Sequence[Precondition]:
+        # The hosts of ZooKeeper, the masters and Marathon must be reachable, and our ZooKeeper credentials must be
+        # right.
         return [require_reachable(*DECISIVE), lambda context: check_login(context.cluster, context.facts)]
 
     def plan(self, context: ClusterReader) -> FreshStart:
@@ -56,6 +61,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
         )
         current, abandoned = disasters.read_framework_ids(cluster, servers) if servers else ("", set())
         if not is_lost and not abandoned:
+            # If the diagnosis finds another kind of disaster, raise that instead of the general error below.
             refuse(disasters.diagnose(cluster, context.facts, context.unreachable))
             raise RefusedError(
                 "there is no sign that ZooKeeper has lost its data; nothing was changed",
@@ -85,8 +91,8 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
             run_steps(context, make_client_stop_steps(), AGAIN)
             context = start_zookeeper(context, AGAIN)
             run_steps(context, services.make_start_steps(), AGAIN)
-            # This comes last. Once the node exists the data no longer counts as lost, and an interrupted run could not
-            # resume.
+            # Store the abandoned ids last. Once their node exists, the data no longer counts as lost, so a run that was
+            # interrupted after this point would not repeat the steps above.
             context.record_change("the previous Marathon is abandoned")
             with znodes.open_zookeeper(context.cluster) as zookeeper:
                 node = context.cluster.marathon.zk_path + disasters.ABANDONED_NODE

@@ -89,21 +89,23 @@ class Comeback:
 
 
 def is_unfinished(present: Spec, residents: Iterable[Resident]) -> bool:
-    """Whether a restore has created the app `present`, and it has never run.
+    """Whether a restore has created the app `present`, and the app has never run.
 
     Only then may its volumes be filled without `--replace-volume`. `residents` are the cluster's instances with
     persistent volumes.
     """
     is_labelled = specs.labels_of(present).get(SUSPENDED) == BY_RESTORE and specs.instances_of(present) == 0
     own = (resident for resident in residents if resident.app == present["id"])
+    # An instance's incarnation is the sequence number of its current or next task. So a stopped instance with number 1
+    # has never run.
     return is_labelled and all(resident.stopped and resident.incarnation == 1 for resident in own)
 
 
 def resume_comeback(present: Spec, saved: Spec) -> Comeback:
     """Return the comeback of an app that an interrupted restore has created.
 
-    It keeps its `present` definition, in which the operator may have corrected what stopped the first run. Only the
-    number of instances comes from the `saved` one.
+    The app keeps its `present` definition, in which the operator may have corrected what stopped the first restore.
+    Only the number of instances comes from the `saved` definition.
     """
     definition = specs.without_labels(specs.definition_of(present), SUSPENDED, NEVER_ROOT)
     return Comeback(definition=specs.with_instances(definition, specs.instances_of(saved)), exists=True)
@@ -143,10 +145,10 @@ def validate_comebacks(
     groups: Sequence[Spec],
     coming_secrets: Collection[str],
 ) -> Verdict:
-    """Let Marathon check the final definitions and the groups in a dry run, and return its findings.
+    """Let Marathon check the final definitions and the groups in a dry run, and return its warnings.
 
-    Raises RefusedError if Marathon would reject one. A missing secret is no reason for that if it is among
-    `coming_secrets`, which the restore will set first.
+    Raises RefusedError if Marathon would reject a definition. A missing secret does not count as a reason for rejection
+    if it is among `coming_secrets`, which the restore will set first.
     """
     if not comebacks:
         return Verdict()
@@ -163,9 +165,12 @@ def validate_comebacks(
         finding for finding in plan.verdict.refusals if (finding.id, finding.field) not in fields_with_coming_secret
     )
     if error := admission.make_refusal_error(Verdict(refusals=refusals), command="restore"):
+        # An app is locked while another deployment is changing it.
         is_locked = all(finding.code == Code.LOCKED for finding in refusals)
         raise RefusedError(error.what, fix="run this again once it has ended" if is_locked else _OWN_DEFINITION)
 
+    # `WAITING_DATA` warns that the trash has data of an app that is being created. The restore's plan lists such data
+    # itself.
     mistakes = tuple(mistake for mistake in plan.verdict.mistakes if mistake.code != WAITING_DATA)
     return structs.replace(plan.verdict, refusals=(), mistakes=mistakes)
 
@@ -183,7 +188,7 @@ def start_apps(connection: ClusterConnection, comebacks: Sequence[Comeback], emi
 
 
 def _make_release(definitions: Sequence[Spec], options: WaitOptions) -> ApplyApps:
-    """Return the operation that applies these definitions.
+    """Return the operation that applies these definitions to Marathon, which is called a "release".
 
     A failure is not rolled back, because there is no better version to return to.
     """

@@ -1,9 +1,19 @@
 """The operation behind `mesosctl restore --app`, which brings back single apps and pods from a backup.
 
-A missing app is created again from the backup's definition, which is called its "comeback". An app that exists keeps
-its definition. The backup's data is copied into the persistent volumes of missing apps, and with `--replace-volume`
-also into those of existing ones. That is called a "refill". A "resident" is an instance with persistent volumes, and
-the "trash" is where an agent keeps replaced or destroyed volumes for a while.
+A missing app is created again from the backup's definition. An app that exists keeps its definition. The backup's data
+is copied into the persistent volumes of missing apps, and with `--replace-volume` also into those of existing ones.
+
+Words used here:
+
+- comeback: the plan to create one missing app again.
+- refill: the copying of the backup's data into the volumes of one app.
+- resident: an instance with persistent volumes. Its `site` is its host and its volumes.
+- trash: where an agent keeps replaced or destroyed volumes for a while. Each of them is an "entry".
+- holdings: the volumes and the trash of each agent. `VolumeUsers` has them, together with all residents.
+- outgrowing: the move from the bundled runtime (mesosctl's own Mesos) to another Mesos. An `Arrival` lists what will
+  work differently after it.
+- never-root mark: Marathon's mark on an app whose tasks must not run as root.
+- refusal: a problem that stops the restore, unless the operator overrides it with `--accept`.
 """
 
 from __future__ import annotations
@@ -66,7 +76,7 @@ class AppPlan:
     unavailable: Sequence[Resident] = ()
     """Its instances whose volumes no agent reports, and which this restore leaves as they are."""
     loss: LostVolume | None = None
-    """Set if it lost a volume after the backup was made, and this restore leaves it with the empty replacement."""
+    """Set if the app lost a volume after the backup was made, and this restore does not fill the empty replacement."""
 
     @property
     def instances(self) -> int:
@@ -103,6 +113,7 @@ class RestoreAppsPlan(Plan):
     """The backup's jobs in the selected groups, which are not restored."""
     secrets: Sequence[ComparedSecret] = ()
     previous: Sequence[PreviousData] = ()
+    """The current contents of the volumes that will be filled."""
     endangered: Sequence[EndangeredEntry] = ()
     """The entries of the trash that may be deleted to make room for the restored data."""
     newer: Sequence[StoredVolume] = ()
@@ -124,7 +135,7 @@ class RestoreAppsPlan(Plan):
 
     @property
     def mismatched_secrets(self) -> list[str]:
-        """The secrets of refilled apps that keep a value which differs from the one that they had in the backup."""
+        """The names of the secrets that refilled apps use, and whose present value differs from the backup's."""
         filled = (app for app in self.apps if app.refill)
         used = {name for app in filled for name in comeback.find_secret_names(app.definition).values()}
         return [secret.name for secret in self.secrets if secret.state is SecretState.DIFFERS and secret.name in used]
@@ -132,7 +143,7 @@ class RestoreAppsPlan(Plan):
     def is_within_reach(self, entry: StoredVolume) -> bool:
         """Whether `volume restore` will still be able to give this trash entry to its app after the restore.
 
-        An entry cannot leave its disk, so a refilled app must have a volume on that disk.
+        An entry cannot leave its disk. So if the app is refilled, it must have a volume on that disk.
         """
         filling = next((app.refill for app in self.apps if app.saved.id == entry.app), None)
         if filling is None:
@@ -151,7 +162,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     selection: Collection[str]
     """The ids of the apps, pods and groups to restore."""
     replaced: Collection[str] = ()
-    """The ids of those whose volumes are filled even if the app exists (`--replace-volume`)."""
+    """The ids of the apps, pods and groups whose volumes are filled even if they exist (`--replace-volume`)."""
     keys: SecretKeys = field(default=(), repr=False)
     """The backup's keys for the secrets of apps."""
     saved: SavedData | None = None
@@ -163,6 +174,10 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     action = accepts_with = "restore"
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
+        """Return the hosts to lock, which are none.
+
+        Nothing is configured on a host, and an agent refuses to fill a volume that is in use.
+        """
         # No host needs a lock: nothing is configured, and an agent refuses to fill a volume that is in use.
         return ()
 
@@ -182,9 +197,12 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             comebacks = self._plan_comebacks(selected, present, users)
             arrival = self._adapt_if_outgrowing(context, selected, comebacks)
             apps = [self._plan_app(context, app, comebacks.get(app.id), present, users, arrival) for app in selected]
+
+            # Note the apps that have lost a volume since the backup was made, unless they are refilled anyway.
             if has_volumes:
                 losses = {loss.app: loss for loss in Residents(marathon).list_lost() if loss.at > self.made}
                 apps = [app if app.refill else replace(app, loss=losses.get(app.saved.id)) for app in apps]
+
             groups = [
                 group for group in saved_apps.list_groups(self.data, self.selection) if group["id"] not in present
             ]
@@ -250,9 +268,10 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     def _adapt_if_outgrowing(
         self, context: ClusterReader, selected: Sequence[SavedApp], comebacks: Mapping[str, Comeback]
     ) -> outgrowing.Arrival | None:
-        """Return what will differ for the missing apps on this cluster's Mesos, or None if it is the backup's kind.
+        """Return what will work differently for the missing apps on this cluster's Mesos.
 
-        Apps that exist are left out, because their definitions do not come from the backup.
+        Returns None if no app is missing, or if this is no move from the bundled runtime to another Mesos. Apps that
+        exist are ignored, because their definitions do not come from the backup.
         """
         arriving = [app for app in selected if app.id in comebacks]
         if not (arriving and outgrowing.is_outgrowing(context.cluster, context.facts, self.data)):
@@ -279,11 +298,12 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         users: VolumeUsers,
         arrival: outgrowing.Arrival | None,
     ) -> AppPlan:
-        """Plan the restore of one app. `returning` is its comeback, or None if it exists and keeps its definition."""
+        """Plan the restore of one app. `app_comeback` is None if the app exists and keeps its definition."""
         if returning is None:
             return self._plan_existing(context, app, present[app.id], users)
 
         returning = replace(returning, obstacle=_find_obstacle(context, app, returning, arrival))
+        # `app.instances` are the instances whose volumes are in the backup.
         is_filled = app.instances and returning.obstacle is not Obstacle.NO_AGENT
         filling = _plan_refill(context, app, returning.definition, users, is_new=True) if is_filled else None
         return AppPlan(saved=app, definition=returning.definition, comeback=returning, refill=filling)
@@ -296,6 +316,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         if app.instances and is_selected(app.id, self.replaced):
             filling = _plan_refill(context, app, definition, users, is_new=False)
             return AppPlan(saved=app, definition=definition, refill=filling)
+        # A refill makes Marathon hold the instances stopped until it has finished.
         if any(resident.app == app.id and resident.held_for == refill.HOLD for resident in users.residents):
             raise RefusedError(
                 f"{app.id} is stopped, because the replacement of its data was interrupted",
@@ -315,12 +336,14 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     def _find_newer_data(self, selected: Sequence[SavedApp], users: VolumeUsers) -> list[StoredVolume]:
         """Return the trash entries and ownerless volumes of these apps that may be newer than the backup's data.
 
-        If the backup lacks an app's data, they count whatever their age.
+        If the backup lacks an app's data, all of that app's entries and ownerless volumes are returned, however old.
         """
         since = {app.id: 0.0 if app.lacks_data else self.made for app in selected}
+        # `entry.since` is the time at which the entry was put into the trash.
         trash = (entry for agent in users.holdings for entry in agent.trash if entry.app in since)
         trashed = [entry for entry in trash if entry.since is None or entry.since > since[entry.app]]
         live = (volume for volume in users.list_valid_volumes() if volume.app in since and not volume.empty)
+        # An orphaned volume was reserved under a former framework id, so its instance cannot use it.
         return [*trashed, *(volume for volume in live if users.is_orphaned(volume) or not users.find_owner(volume))]
 
     def check(self, plan: RestoreAppsPlan, context: ClusterReader) -> None:
@@ -368,7 +391,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         return Outcome()
 
     def _fill_volumes(self, plan: RestoreAppsPlan, context: ClusterWriter) -> list[Refill]:
-        """Fill the volumes of one app after the other, and return the refills, with which to wait for the apps."""
+        """Fill the volumes of one app after the other. Return the refills, so that the caller can wait for their
+        apps.
+        """
         refills = []
         for app in plan.apps:
             if app.refill and self.saved:
@@ -382,7 +407,10 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
 
 
 def _find_unavailable(app: SavedApp, users: VolumeUsers) -> list[Resident]:
-    """Return the app's instances whose volumes no agent reports. Agents are asked only if the backup has volumes."""
+    """Return the app's instances whose volumes no agent reports.
+
+    The list is empty if the saved definition has no volumes, because the agents may then not have been asked.
+    """
     own = (resident for resident in users.residents if resident.app == app.id)
     return [resident for resident in own if app.spec.resident and users.lacks_volumes(resident)]
 
@@ -392,11 +420,13 @@ def _plan_refill(
 ) -> RefillPlan:
     """Plan how the app's volumes get the backup's data.
 
-    Raises RefusedError if they cannot, or if volumes would be given up although no responding agent may run the app.
+    Raises RefusedError if the volumes cannot be filled. It is also raised if an instance would give up its lost
+    volumes, but none of the agents that could take the instance responds.
     """
     if not _find_unavailable(app, users):
         return refill.plan_refill(app, definition, users, is_new=is_new)
 
+    # To "start over" is to give up lost volumes and to stay stopped with new ones. An old Marathon cannot do that.
     with context.apis() as apis:
         can_start_over = Residents(apis.marathon).can_start_over()
     plan = refill.plan_refill(app, definition, users, is_new=is_new, can_start_over=can_start_over)
@@ -445,7 +475,7 @@ def _find_obstacle(
 def _list_previous_data(context: ClusterReader, apps: Sequence[AppPlan], cost: FillCost) -> list[PreviousData]:
     """Return the contents that the restore will replace in the volumes of existing apps.
 
-    The volumes of an app that an interrupted restore has created are left out, because they hold only a copy of the
+    The volumes of an app that an interrupted restore has created are omitted, because they hold only a copy of the
     backup.
     """
     existing = {app.saved.id for app in apps if not app.comeback}
@@ -510,10 +540,10 @@ def _check_lost_volumes(plan: RestoreAppsPlan) -> Iterator[Problem]:
 
 
 def _check_split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
-    """Yield a refusal for each app that would get a new volume behind a VIP which serves another app's data.
+    """Yield a refusal for each app that would get a new volume behind a virtual IP which serves another app's data.
 
-    Marathon's other warnings are accepted. This is the only one that depends on what has been deployed since the
-    backup.
+    Marathon's other warnings about the definitions are ignored. This warning is the only one that depends on what has
+    been deployed since the backup.
     """
     for mistake in plan.verdict.mistakes:
         if mistake.code == Code.SPLIT_DATA:

@@ -1,12 +1,20 @@
 """Copies a backup's data into the persistent volumes of one app, for `mesosctl restore --app`.
 
-`plan_refill` matches the instances in the backup with the app's present ones, which Marathon calls "residents".
-`Refill` then "holds" them, which makes Marathon keep them stopped, fills their volumes, and releases them. An
-instance's "site" is the host and the volumes that it has, and a "suspended" instance is one that was left out when its
-app was scaled down.
+`plan_refill` matches the instances in the backup with the app's present ones. `Refill` then holds the present
+instances, fills their volumes, and releases them.
 
 All instances are stopped together, because a member of a database that kept running would replicate its damaged data to
 the others. The holds never expire: once one volume has been filled, no instance may start before all have been.
+
+Words used here:
+
+- resident: an instance with persistent volumes. `Residents` is the client of Marathon's API for them.
+- site: the host and the volumes that an instance has. It is None until the volumes have been created.
+- hold: to make Marathon keep an instance stopped.
+- suspended: an instance that was stopped by scaling its app down. It keeps its volumes.
+- orphaned: a volume that Marathon reserved under a former framework id, and so cannot use.
+- host name: the name that an instance has for itself, such as `db-0`. It is not the name of its agent.
+- `VolumeUsers`: a snapshot of the agents' volumes and of all residents.
 """
 
 from __future__ import annotations
@@ -68,9 +76,9 @@ class RefillPlan:
     untouched: Sequence[StoredVolume]
     """The app's volumes for which the backup has no data."""
     stranded: Sequence[Resident]
-    """Suspended instances whose volumes are orphaned or lost. New ones take their place."""
+    """Suspended instances whose volumes are orphaned or lost. They are removed, and new instances take their place."""
     lost: Sequence[Resident] = ()
-    """Instances whose volumes no agent reports. They give those up, and get new ones."""
+    """Instances whose volumes no agent reports. They give up these volumes, and get new ones."""
 
     @property
     def targets(self) -> list[Resident]:
@@ -85,8 +93,8 @@ class RefillPlan:
     def needs_renaming(self) -> bool:
         """Whether data may go to an instance whose host name differs from the one in the backup.
 
-        If an app has only one instance, its host name ends in `-0`. So a single saved instance with that number needs
-        no renaming.
+        If an app has only one instance, its host name ends in `-0`. So a single saved instance whose host name ends in
+        `-0` needs no renaming.
         """
         named = (item for item in self.assignments if item.saved.hostname)
         moving = [item.saved for item in named if not (item.target and item.target.id == item.saved.id)]
@@ -98,10 +106,11 @@ def plan_refill(
 ) -> RefillPlan:
     """Match the backup's instances with the present ones of the app, and return which volume gets which data.
 
-    `definition` is the one that the app will have, and `is_new` means that the restore creates the app.
-    `can_start_over` is False for a Marathon before 0.7, which cannot hold an instance that gives up its volumes. Raises
-    RefusedError if the volumes cannot be filled now.
+    `definition` is the definition that the app will have, and `is_new` means that the restore creates the app.
+    `can_start_over` is False for the Marathon of mesosctl before 0.7, which cannot hold an instance that gives up its
+    volumes. Raises RefusedError if the volumes cannot be filled now.
     """
+    # The obstacle is the error with which Marathon failed to list its instances.
     if users.obstacle:
         raise RefusedError(users.obstacle.what, where=users.obstacle.where, fix=users.obstacle.fix)
 
@@ -144,10 +153,10 @@ def plan_refill(
 
 
 def _map_volume_names(app: SavedApp, defined: Sequence[str]) -> dict[str, str]:
-    """Map each volume name in the backup to one of the `defined` names. Raises RefusedError if one is missing.
+    """Map each volume name in the backup to one of the `defined` names. Raises RefusedError if one has no match.
 
-    If both sides have a single volume, the names may differ, because an app that was created again may call it
-    something else.
+    If the backup and the definition each have a single volume, the names may differ, because an app that was created
+    again may call its volume something else.
     """
     saved = sorted({volume.path for volume in app.volumes})
     if len(saved) == len(defined) == 1:
@@ -180,8 +189,9 @@ def _require_suspended(stranded: Sequence[Resident], state: str) -> None:
 def _assign_for_new_app(saved: Sequence[SavedInstance], added: Sequence[Resident]) -> list[Assignment]:
     """Assign the saved instances of an app that the restore creates, in reverse order.
 
-    Marathon starts the instances that were added last, so the data of suspended instances must be placed first. `added`
-    has the instances that an interrupted run has already added, in that same order.
+    `saved` lists the running instances before the suspended ones. When the app is scaled up, Marathon starts the
+    instances that were added last. So those for the data of suspended instances must be added first. `added` has the
+    instances that an interrupted restore has already added, in that same order.
     """
     return _match_instances(saved[::-1], added)
 
@@ -194,8 +204,8 @@ def _assign_for_existing_app(saved: Sequence[SavedInstance], residents: Sequence
 def _match_instances(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
     """Return an assignment for each saved instance.
 
-    Its target is the resident with the same id, or else one with the same host name, or else the first that is still
-    free. If none is left, it has no target.
+    The target of an instance is the resident with the same id, or else one with the same host name, or else the first
+    that is still free. If no resident is left, the target is None.
     """
     rules: Sequence[Callable[[SavedInstance, Resident], bool]] = (
         lambda instance, resident: instance.id == resident.id,
@@ -259,7 +269,7 @@ class Refill:
         self._data = data
         self._renames = renames
         self._stopped: list[Resident] = []
-        """The instances with existing volumes that were not held until this run stopped them."""
+        """The instances with existing volumes that were not held until this refill stopped them."""
         self._may_have_changed = False
         self._released: list[Resident] = []
 
@@ -290,7 +300,7 @@ class Refill:
             self._context.events.say(f"{app} is running again")
 
     def _hold_all(self) -> dict[str, Resident]:
-        """Hold all target instances, and return them once they have stopped, by the id of the saved instance.
+        """Hold all target instances and wait until they have stopped. Return them by the id of their saved instance.
 
         New volumes are created first, so that no running instance is stopped before all instances have their volumes.
         """
@@ -320,7 +330,7 @@ class Refill:
         return held
 
     def _start_over(self, residents: Residents, instance: Resident) -> None:
-        """Give up the lost volumes of an instance. From then on it is held, however this command ends."""
+        """Give up the lost volumes of an instance. From then on the instance is held, even if this command fails."""
         assert instance.site
         app, host = instance.app, instance.site.host
         if not _is_out_of_service(instance):
@@ -394,9 +404,9 @@ class Refill:
                 residents.rename(instance.id, saved.hostname)
 
     def _find_host_name(self, instance: Resident) -> str:
-        """Return the inventory's name for an instance's host, or "" if it is unknown.
+        """Return the inventory's name for the agent that has an instance's volumes, or "" if it is unknown.
 
-        With that name only one agent has to be asked for a volume. Asking all of them would wait for a lost one.
+        With that name only one agent has to be asked for a volume. Asking all agents would mean waiting for a lost one.
         """
         cluster, hostname = self._context.cluster, instance.site.host if instance.site else ""
         return next((host.name for host in cluster.hosts if hostname in list_agent_hostnames(cluster, host)), "")
@@ -407,8 +417,9 @@ class Refill:
         self._may_have_changed = True
 
     def _resume_if_unchanged(self) -> None:
-        """After a failure, let the instances that this run has stopped start again, unless a volume may have
-        changed.
+        """After a failure, let the instances that this refill has stopped start again.
+
+        They stay held if a volume may already have changed.
         """
         if self._stopped and not self._may_have_changed:
             with suppress(MesosctlError):
@@ -419,7 +430,7 @@ class Refill:
         with self._context.apis() as apis:
             for instance in instances:
                 Residents(apis.marathon).release(instance.id, HOLD)
-            # Reset the app's launch delay. It may have been crashing on its damaged data for hours.
+            # Reset the app's launch delay, if it has one. The app may have been crashing on its damaged data for hours.
             if any(item.id == self._plan.app and not item.delay.overdue for item in apis.marathon.queue()):
                 with suppress(NotFound):
                     apis.marathon.reset_delay(self._plan.app)
@@ -427,8 +438,9 @@ class Refill:
 
     @contextmanager
     def _connect_residents(self, timeout: float = WAIT_SECONDS) -> Iterator[Residents]:
-        """Yield a client for Marathon's residents. Each step gets a new one, as idle connections may drop in a
-        transfer.
+        """Yield a client for Marathon's residents.
+
+        Each step gets a new client, because an idle connection may drop during a long transfer.
         """
         with self._context.apis() as apis:
             yield Residents(apis.marathon, timeout)

@@ -45,7 +45,7 @@ class ComparedSecret:
 
 
 class _Sealed(msgspec.Struct, frozen=True):
-    """The part of Marathon's record that holds the current value."""
+    """The part of a secret's record in ZooKeeper that holds its current value."""
 
     key: str
     """The fingerprint of the key with which `data` is encrypted."""
@@ -68,8 +68,9 @@ def compare_secrets(
     except MesosctlError as error:
         raise RefusedError(f"the apps have secrets, but: {error.what}", where=error.where, fix=error.fix) from None
 
-    # Try the cluster's keys too. A backup lacks a key if the machine that made it could not get it.
+    # Try the cluster's keys too. A backup lacks a key if the machine that made the backup could not get that key.
     keys = (*keys, *secret_key_file.add_secret_keys(context.cluster, context.facts, store=False).secret_keys)
+
     present = _read_present_records(context, backup, [name for name in names if name in existing])
     compared = []
     for name in names:
