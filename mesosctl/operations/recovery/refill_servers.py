@@ -76,18 +76,21 @@ class RefillServers(Operation[Refill, Outcome]):
         servers = _require_minority(context)
         _require_same_members(context, servers)
         survivors = fetch_server_states(_select_hosts(context, servers.survivors))
-        state = next(iter(survivors.values())).extract_data(cluster)
+        newest_survivor = next(iter(survivors.values()))
+        newest_data = newest_survivor.extract_data(cluster)
         workloads = orphaned_workloads.gather_workloads(context)
 
         return Refill(
-            question=f"Continue with the data of {host_list(servers.survivors, 60)}?",
+            question=f"Continue with the data of {host_list(servers.survivors, width=60)}?",
             changes=[
                 PlannedRun(_select_hosts(context, servers.needed), _make_install_steps()),
                 PlannedRun(_select_hosts(context, (*servers.survivors, *servers.needed)), _make_start_steps()),
             ],
             servers=servers,
             survivors=survivors,
-            losses=orphaned_workloads.compute_losses(context, workloads, state, trees.find_framework_id(state)),
+            losses=orphaned_workloads.compute_losses(
+                context, workloads, newest_data, trees.find_framework_id(newest_data)
+            ),
         )
 
     def check(self, plan: Refill, context: ClusterReader) -> None:

@@ -176,9 +176,8 @@ class Restore(Operation[RestorePlan, Restored]):
         ]
 
     def plan(self, context: ClusterReader) -> RestorePlan:
-        plan = self._build_plan(
-            context, zookeeper_serves=bool(disasters.list_serving_hosts(context.cluster, context.facts))
-        )
+        zookeeper_serves = bool(disasters.list_serving_hosts(context.cluster, context.facts))
+        plan = self._build_plan(context, zookeeper_serves=zookeeper_serves)
         has_trash = context.cluster.can(Capability.TRASH)
         cost = fill_cost.estimate(plan.fills, measure_holdings(context)) if has_trash and plan.fills else FillCost()
         return replace(plan, changes=[recovery_steps.plan_start(context)], has_trash=has_trash, cost=cost)
@@ -191,23 +190,26 @@ class Restore(Operation[RestorePlan, Restored]):
 
         If ZooKeeper has no quorum (`zookeeper_serves` is False), its data counts as empty.
         """
-        present = Data({}, {})
+        present = Data(mesos={}, marathon={})
         if zookeeper_serves:
             with znodes.open_zookeeper(context.cluster) as zookeeper:
                 present = trees.read_all(zookeeper, context.cluster)
 
-        interrupted, question = trees.find_interrupted_restore(present), f"Restore this into {context.cluster.name}?"
+        # These are the other programs' trees that an interrupted restore was writing. None means that no restore was
+        # interrupted while it wrote to ZooKeeper.
+        interrupted_trees = trees.find_interrupted_restore(present)
+        question = f"Restore this into {context.cluster.name}?"
         arrival = self._adapt_if_outgrowing(context)
         backup = self._select_data(arrival)
 
         # An earlier restore has written the state, and was interrupted while it filled the volumes.
-        if interrupted is None and (unfilled := self._select_unfilled(present)):
-            nothing = trees.Lost((), ())
+        if interrupted_trees is None and (unfilled := self._select_unfilled(present)):
+            no_losses = trees.Lost((), ())
             return RestorePlan(
                 question=question,
                 resumed=True,
                 others=[],
-                lost=nothing,
+                lost=no_losses,
                 empty_volumes=[],
                 filled=unfilled,
                 fills=self._plan_fills(context.cluster, present),
@@ -216,26 +218,27 @@ class Restore(Operation[RestorePlan, Restored]):
                 arrival=arrival,
             )
 
-        if arrival and interrupted is None:
+        if arrival and interrupted_trees is None:
             outgrowing.require_empty(context.cluster, present)
 
         workloads = orphaned_workloads.gather_workloads(context)
         restored_data = self._fit_to_cluster(backup, present, workloads)
-        framework = trees.choose_framework_id(restored_data, present, workloads.summary)
+        framework_id = trees.choose_framework_id(restored_data, present, workloads.summary)
         agent_losses = orphaned_workloads.compute_losses(
-            context, workloads, restored_data, framework, former=trees.find_framework_id(present)
+            context, workloads, restored_data, framework_id, former=trees.find_framework_id(present)
         )
 
         lost = trees.find_losses(present, backup)
         # An app that still has tasks is lost too, even if ZooKeeper no longer knows it.
         unknown_apps = {task.app for task in agent_losses.tasks if task.app} - trees.list_app_versions(backup).keys()
+        # Without a list of the agents, from ZooKeeper or from asking all of them, nobody can tell which volumes exist.
         knows_agents = trees.list_agent_ids(present) or not workloads.unasked
 
         return RestorePlan(
             question=question,
-            resumed=interrupted is not None,
+            resumed=interrupted_trees is not None,
             starts_zookeeper=not zookeeper_serves,
-            others=trees.find_missing_trees(backup, present) if interrupted is None else interrupted,
+            others=trees.find_missing_trees(backup, present) if interrupted_trees is None else interrupted_trees,
             lost=replace(lost, apps=tuple(sorted({*lost.apps, *unknown_apps}))),
             empty_volumes=trees.find_apps_without_volumes(restored_data, present, workloads.summary)
             if knows_agents
@@ -264,11 +267,11 @@ class Restore(Operation[RestorePlan, Restored]):
 
     def _list_set_aside_places(self, cluster: Cluster, data: Data, workloads: Workloads) -> Iterator[tuple[str, str]]:
         """Yield the host and the path at which the old contents of each replaced volume will be set aside."""
-        filled = {volume.instance for volume in self._select_unfilled(data)}
-        replaced = {volume.id for volume in instances.list_volumes(data) if volume.instance in filled}
+        instances_to_fill = {volume.instance for volume in self._select_unfilled(data)}
+        replaced_ids = {volume.id for volume in instances.list_volumes(data) if volume.instance in instances_to_fill}
         for volume in workloads.volumes:
-            if volume.id in replaced and (place := locate_previous_contents(cluster, volume)):
-                yield volume.host, place
+            if volume.id in replaced_ids and (path := locate_previous_contents(cluster, volume)):
+                yield volume.host, path
 
     def _fit_to_cluster(self, backup: Data, present: Data, workloads: Workloads) -> Data:
         """Return the backup's data, changed so that each instance uses the volumes that it has in the cluster now.
@@ -295,19 +298,19 @@ class Restore(Operation[RestorePlan, Restored]):
 
     def _plan_fills(self, cluster: Cluster, data: Data) -> list[Fill]:
         """Return the size of each volume that is still to be filled in `data`, and where it is or may be created."""
-        filled = self._select_unfilled(data)
-        if not (filled and self.saved):
+        unfilled = self._select_unfilled(data)
+        if not (unfilled and self.saved):
             return []
-        existing = {(volume.instance, volume.path): volume.id for volume in instances.list_volumes(data)}
-        apps = saved_apps.select(self.data, (), {volume.app for volume in filled})
+        existing_ids = {(volume.instance, volume.path): volume.id for volume in instances.list_volumes(data)}
+        apps = saved_apps.select(self.data, (), {volume.app for volume in unfilled})
         hosts = {app.id: fill_cost.list_possible_hosts(cluster, app.definition) for app in apps}
         return [
             Fill(
                 size=self.saved.size_of(volume),
-                volume_id=existing.get((volume.instance, volume.path), ""),
+                volume_id=existing_ids.get((volume.instance, volume.path), ""),
                 hosts=hosts[volume.app],
             )
-            for volume in filled
+            for volume in unfilled
         ]
 
     def impact(self, plan: RestorePlan, context: ClusterReader) -> Impact:
@@ -322,25 +325,27 @@ class Restore(Operation[RestorePlan, Restored]):
             plan = self._build_plan(context, zookeeper_serves=True)
             check_lost(plan, context.accepted, self.made, "nothing was restored")
 
-        empty: Sequence[str] = ()
+        apps_with_empty_volume: Sequence[str] = ()
         if plan.only_fills:
             run_steps(context, services.make_start_steps(), NOT_FILLED)
         else:
-            empty = self._restore_state(plan, context)
+            apps_with_empty_volume = self._restore_state(plan, context)
         self._fill_volumes(context)
 
         # An instance on a drained agent may be unable to start, so `await_tasks` needs to know each app's drained
         # hosts.
         drained = find_drained_hosts(context)
-        waiting = {app: [drained[name] for name in names if name in drained] for app, names in plan.places.items()}
+        drained_by_app = {
+            app: [drained[name] for name in names if name in drained] for app, names in plan.places.items()
+        }
         with context.apis() as apis:
             await_tasks(
                 apis.marathon,
                 trees.count_running_tasks(self._select_data(plan.arrival)),
                 context.events.say,
-                drained=waiting,
+                drained=drained_by_app,
             )
-        return Restored(empty_volumes=empty, filled=plan.filled)
+        return Restored(empty_volumes=apps_with_empty_volume, filled=plan.filled)
 
     def _restore_state(self, plan: RestorePlan, context: ClusterWriter) -> list[str]:
         """Stop the services, write the backup to ZooKeeper, and start them again.
@@ -348,27 +353,27 @@ class Restore(Operation[RestorePlan, Restored]):
         Returns the apps that start with an empty volume. The masters are restored and started before Marathon's state
         is written. Only they know the agents, and hence which tasks of the backup may still be running.
         """
-        cluster, start, backup = context.cluster, services.make_start_steps(), self._select_data(plan.arrival)
+        cluster, start_steps, backup = context.cluster, services.make_start_steps(), self._select_data(plan.arrival)
         secret_keys.install(context, self.keys)
         run_steps(context, make_client_stop_steps(), NOT_STOPPED)
 
         with _open_for_writing(context, "the masters' state") as zookeeper:
             trees.write_masters(zookeeper, cluster, backup, plan.others)
-        run_steps(context, [step for step in start if step.stage.name in BEFORE_MARATHON], UNFINISHED)
+        run_steps(context, [step for step in start_steps if step.stage.name in BEFORE_MARATHON], UNFINISHED)
         orphaned_workloads.end_former_marathons(context, plan.losses.former_marathons)
 
         with _open_for_writing(context, "Marathon's state") as zookeeper:
             data = self._fit_to_cluster(backup, trees.read_all(zookeeper, cluster), plan.workloads)
-            empty = trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
-        if empty:
+            empty_apps = trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
+        if empty_apps:
             context.events.say(
-                f"{list_some(empty, 'in all')}: will start with an empty volume, because no agent has its old one"
+                f"{list_some(empty_apps, 'in all')}: will start with an empty volume, because no agent has its old one"
             )
 
-        rest = [step for step in start if step.stage.name not in BEFORE_MARATHON]
-        run_steps(context, rest, NOT_FILLED if plan.filled else NOT_STARTED)
+        remaining_steps = [step for step in start_steps if step.stage.name not in BEFORE_MARATHON]
+        run_steps(context, remaining_steps, NOT_FILLED if plan.filled else NOT_STARTED)
         orphaned_workloads.await_release(context, plan.losses)
-        return empty
+        return empty_apps
 
     def _fill_volumes(self, context: ClusterWriter) -> None:
         if not self.saved:
@@ -407,12 +412,12 @@ def check_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts], data: Data
     if not (trees.list_app_versions(data) or trees.list_jobs(data) or trees.list_secrets(data)):
         return
     # Only the bundled Marathon has the `REGISTRY` node.
-    saved = MarathonKind.BUNDLED if trees.REGISTRY in data.marathon else MarathonKind.APACHE
-    present = runtime.detect_marathon_kind(cluster, facts)
-    if saved is not present:
+    saved_kind = MarathonKind.BUNDLED if trees.REGISTRY in data.marathon else MarathonKind.APACHE
+    present_kind = runtime.detect_marathon_kind(cluster, facts)
+    if saved_kind is not present_kind:
         raise RefusedError(
-            f"the backup is from a cluster with {saved.value}, and this one has {present.value}",
-            fix=f"restore it into a cluster with {saved.value}, or {COPY_APPS}",
+            f"the backup is from a cluster with {saved_kind.value}, and this one has {present_kind.value}",
+            fix=f"restore it into a cluster with {saved_kind.value}, or {COPY_APPS}",
         )
 
 
@@ -452,16 +457,16 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
     already replaced the apps and settings, so their loss need not be accepted again. The loss of volumes must be
     accepted again, because no volume is released before a restore ends.
     """
-    save = "`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now"
-    fix = "set them up again afterwards" if plan.starts_zookeeper else save
-    lost = f"these would be lost, as the backup of {made} lacks them or has other versions"
+    backup_advice = "`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now"
+    fix = "set them up again afterwards" if plan.starts_zookeeper else backup_advice
+    lost_intro = f"these would be lost, as the backup of {made} lacks them or has other versions"
 
     losses = []
     if plan.lost.apps and not plan.resumed:
-        text = f"{lost}: {list_some(plan.lost.apps, 'in all')}"
+        text = f"{lost_intro}: {list_some(plan.lost.apps, 'in all')}"
         losses.append(Problem(LOST_APPS, (), text, fix, apps=tuple(plan.lost.apps), may_be_accepted=True))
     if plan.lost.settings and not plan.resumed:
-        text = f"{lost}: {list_some(plan.lost.settings, 'in all')}"
+        text = f"{lost_intro}: {list_some(plan.lost.settings, 'in all')}"
         losses.append(Problem(LOST_SETTINGS, (), text, fix, may_be_accepted=True))
     if apps := sorted({instance.app for instance in plan.unsaved}):
         text = f"the backup of {made} is partial, and these would start with empty volumes: {list_some(apps, 'in all')}"

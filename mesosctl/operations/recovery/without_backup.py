@@ -55,12 +55,10 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
     def plan(self, context: ClusterReader) -> FreshStart:
         """Find the tasks and volumes of former Marathons. Raises RefusedError if ZooKeeper has lost no data."""
         cluster = context.cluster
-        is_lost, servers = (
-            disasters.detect_lost_data(cluster, context.facts),
-            disasters.list_serving_hosts(cluster, context.facts),
-        )
-        current, abandoned = disasters.read_framework_ids(cluster, servers) if servers else ("", set())
-        if not is_lost and not abandoned:
+        data_loss = disasters.detect_lost_data(cluster, context.facts)
+        servers = disasters.list_serving_hosts(cluster, context.facts)
+        current_id, abandoned_ids = disasters.read_framework_ids(cluster, servers) if servers else ("", set())
+        if not data_loss and not abandoned_ids:
             # If the diagnosis finds another kind of disaster, raise that instead of the general error below.
             refuse(disasters.diagnose(cluster, context.facts, context.unreachable))
             raise RefusedError(
@@ -71,19 +69,22 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
         workloads = orphaned_workloads.gather_workloads(context)
 
         def is_former(framework_id: str) -> bool:
-            return framework_id in abandoned or (bool(is_lost) and (not current or framework_id not in ("", current)))
+            if framework_id in abandoned_ids:
+                return True
+            # After a loss of data, all Marathons are former ones, except the one that ZooKeeper knows now (if any).
+            return bool(data_loss) and (not current_id or framework_id not in ("", current_id))
 
         tasks = [task for task in workloads.tasks if is_former(task.framework_id)]
-        ends = self.end_tasks and bool(tasks)
-        also = ", and kill their tasks" if ends else ""
+        kills_tasks = self.end_tasks and bool(tasks)
+        also = ", and kill their tasks" if kills_tasks else ""
         return FreshStart(
-            pending=bool(is_lost) or ends,
+            pending=bool(data_loss) or kills_tasks,
             question=f"Give up the previous apps of {cluster.name}{also}?",
-            changes=[recovery_steps.plan_start(context)] if is_lost else [],
-            restarts=bool(is_lost),
+            changes=[recovery_steps.plan_start(context)] if data_loss else [],
+            restarts=bool(data_loss),
             tasks=tasks,
             volumes=[volume for volume in workloads.volumes if is_former(volume.framework_id)],
-            abandoned=sorted({*abandoned, *(task.framework_id for task in tasks)}),
+            abandoned=sorted({*abandoned_ids, *(task.framework_id for task in tasks)}),
         )
 
     def apply(self, plan: FreshStart, context: ClusterWriter) -> Outcome:

@@ -95,10 +95,10 @@ def is_unfinished(present: Spec, residents: Iterable[Resident]) -> bool:
     persistent volumes.
     """
     is_labelled = specs.labels_of(present).get(SUSPENDED) == BY_RESTORE and specs.instances_of(present) == 0
-    own = (resident for resident in residents if resident.app == present["id"])
+    app_instances = (resident for resident in residents if resident.app == present["id"])
     # An instance's incarnation is the sequence number of its current or next task. So a stopped instance with number 1
     # has never run.
-    return is_labelled and all(resident.stopped and resident.incarnation == 1 for resident in own)
+    return is_labelled and all(resident.stopped and resident.incarnation == 1 for resident in app_instances)
 
 
 def resume_comeback(present: Spec, saved: Spec) -> Comeback:
@@ -117,12 +117,12 @@ def make_comeback(saved: Spec, others: Iterable[Spec], *, is_never_root: bool) -
     Marathon gives the service ports of a destroyed app to the next new one. Ports that now belong to one of the
     `others` are therefore set to 0 in `saved`, unless the app has `requirePorts`.
     """
-    used = {holder[field] for other in others for holder, field in _find_service_ports(other)}
+    used = {port_entry[field] for other in others for port_entry, field in _find_service_ports(other)}
     taken = []
-    for holder, field in _find_service_ports(saved):
-        if holder[field] in used and not saved.get("requirePorts"):
-            taken.append(holder[field])
-            holder[field] = 0
+    for port_entry, field in _find_service_ports(saved):
+        if port_entry[field] in used and not saved.get("requirePorts"):
+            taken.append(port_entry[field])
+            port_entry[field] = 0
     return Comeback(definition=saved, exists=False, is_never_root=is_never_root, taken_ports=taken)
 
 
@@ -136,7 +136,7 @@ def _find_service_ports(definition: Spec) -> Iterator[tuple[Spec, str]]:
 def find_secret_names(definition: Spec) -> dict[str, str]:
     """Return the names of the secrets that a definition uses, by the field path under which Marathon reports them."""
     declared = (definition.get("secrets") or {}).items()
-    return {f"/secrets({local})/source": secret_name(secret["source"]) for local, secret in declared}
+    return {f"/secrets({local_name})/source": secret_name(secret["source"]) for local_name, secret in declared}
 
 
 def validate_comebacks(

@@ -145,10 +145,13 @@ class RestoreAppsPlan(Plan):
 
         An entry cannot leave its disk. So if the app is refilled, it must have a volume on that disk.
         """
-        filling = next((app.refill for app in self.apps if app.saved.id == entry.app), None)
-        if filling is None:
+        refill_plan = next((app.refill for app in self.apps if app.saved.id == entry.app), None)
+        if refill_plan is None:
             return True
-        return any((item.volume.host, item.volume.disk) == (entry.host, entry.disk) for item in filling.replacements)
+        return any(
+            (replacement.volume.host, replacement.volume.disk) == (entry.host, entry.disk)
+            for replacement in refill_plan.replacements
+        )
 
 
 @dataclass(kw_only=True)
@@ -171,14 +174,14 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     """The Docker registries for which the backup's cluster had logins."""
     emit: EmitAppEvent = field(default=lambda event: None)
     """Receives the progress of the apps as they start."""
-    action = accepts_with = "restore"
+    action = "restore"
+    accepts_with = "restore"  # the command whose `--accept` overrides the refusals
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
         """Return the hosts to lock, which are none.
 
         Nothing is configured on a host, and an agent refuses to fill a volume that is in use.
         """
-        # No host needs a lock: nothing is configured, and an agent refuses to fill a volume that is in use.
         return ()
 
     # The plan.
@@ -192,11 +195,13 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             marathon = connection.marathon
             present = {member.id: member.body for member in specs.list_group_members(marathon.group("/"))}
             has_volumes = any(app.spec.resident for app in selected)
-            users = VolumeUsers.ask(context, measure_holdings(context) if has_volumes else ())
+            volume_users = VolumeUsers.ask(context, measure_holdings(context) if has_volumes else ())
 
-            comebacks = self._plan_comebacks(selected, present, users)
+            comebacks = self._plan_comebacks(selected, present, volume_users)
             arrival = self._adapt_if_outgrowing(context, selected, comebacks)
-            apps = [self._plan_app(context, app, comebacks.get(app.id), present, users, arrival) for app in selected]
+            apps = [
+                self._plan_app(context, app, comebacks.get(app.id), present, volume_users, arrival) for app in selected
+            ]
 
             # Note the apps that have lost a volume since the backup was made, unless they are refilled anyway.
             if has_volumes:
@@ -207,29 +212,29 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
                 group for group in saved_apps.list_groups(self.data, self.selection) if group["id"] not in present
             ]
 
-            needed = {name for app in apps for name in comeback.find_secret_names(app.definition).values()}
-            compared = secrets.compare_secrets(context, marathon, self.data, self.keys, needed)
-            missing = [secret.name for secret in compared if secret.state is SecretState.MISSING]
+            needed_secrets = {name for app in apps for name in comeback.find_secret_names(app.definition).values()}
+            compared_secrets = secrets.compare_secrets(context, marathon, self.data, self.keys, needed_secrets)
+            missing_secrets = [secret.name for secret in compared_secrets if secret.state is SecretState.MISSING]
             verdict = comeback.validate_comebacks(
-                connection, [app.comeback for app in apps if app.comeback], groups, missing
+                connection, [app.comeback for app in apps if app.comeback], groups, missing_secrets
             )
             is_marathon_current = bool((marathon.settings().setup or {}).get("restores_apps"))
 
-        is_pending = bool(groups or missing or any(app.comeback or app.refill for app in apps))
+        is_pending = bool(groups or missing_secrets or any(app.comeback or app.refill for app in apps))
         if not is_pending:
             _require_available(apps)
 
-        cost = fill_cost.estimate(self._list_fills(context, apps), users.holdings)
+        cost = fill_cost.estimate(self._list_fills(context, apps), volume_users.holdings)
         return RestoreAppsPlan(
             pending=is_pending,
             question=f"Restore {list_some([app.id for app in selected], 'in all')}?",
             apps=apps,
             groups=groups,
             jobs=[id for id in trees.list_jobs(self.data) if is_selected(job_path(id), self.selection)],
-            secrets=compared,
+            secrets=compared_secrets,
             previous=_list_previous_data(context, apps, cost),
             endangered=cost.endangered,
-            newer=self._find_newer_data(selected, users),
+            newer=self._find_newer_data(selected, volume_users),
             verdict=verdict,
             arrival=arrival,
             is_marathon_current=is_marathon_current,
@@ -293,20 +298,20 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         self,
         context: ClusterReader,
         app: SavedApp,
-        returning: Comeback | None,
+        app_comeback: Comeback | None,
         present: Mapping[str, Spec],
         users: VolumeUsers,
         arrival: outgrowing.Arrival | None,
     ) -> AppPlan:
         """Plan the restore of one app. `app_comeback` is None if the app exists and keeps its definition."""
-        if returning is None:
+        if app_comeback is None:
             return self._plan_existing(context, app, present[app.id], users)
 
-        returning = replace(returning, obstacle=_find_obstacle(context, app, returning, arrival))
+        app_comeback = replace(app_comeback, obstacle=_find_obstacle(context, app, app_comeback, arrival))
         # `app.instances` are the instances whose volumes are in the backup.
-        is_filled = app.instances and returning.obstacle is not Obstacle.NO_AGENT
-        filling = _plan_refill(context, app, returning.definition, users, is_new=True) if is_filled else None
-        return AppPlan(saved=app, definition=returning.definition, comeback=returning, refill=filling)
+        needs_refill = app.instances and app_comeback.obstacle is not Obstacle.NO_AGENT
+        refill_plan = _plan_refill(context, app, app_comeback.definition, users, is_new=True) if needs_refill else None
+        return AppPlan(saved=app, definition=app_comeback.definition, comeback=app_comeback, refill=refill_plan)
 
     def _plan_existing(self, context: ClusterReader, app: SavedApp, definition: Spec, users: VolumeUsers) -> AppPlan:
         """Plan the restore of an app that exists: its volumes are filled only with `--replace-volume`.
@@ -314,8 +319,8 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         Without that option, raises RefusedError if an earlier refill of the app was interrupted.
         """
         if app.instances and is_selected(app.id, self.replaced):
-            filling = _plan_refill(context, app, definition, users, is_new=False)
-            return AppPlan(saved=app, definition=definition, refill=filling)
+            refill_plan = _plan_refill(context, app, definition, users, is_new=False)
+            return AppPlan(saved=app, definition=definition, refill=refill_plan)
         # A refill makes Marathon hold the instances stopped until it has finished.
         if any(resident.app == app.id and resident.held_for == refill.HOLD for resident in users.residents):
             raise RefusedError(
@@ -328,21 +333,21 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         """Yield the size of each volume that will be filled, and where it is or may be created."""
         for app in apps:
             if app.refill and self.saved:
-                existing = {item.saved: item.volume.id for item in app.refill.replacements}
+                existing_ids = {replacement.saved: replacement.volume.id for replacement in app.refill.replacements}
                 hosts = fill_cost.list_possible_hosts(context.cluster, app.definition)
                 for volume in app.saved.volumes:
-                    yield Fill(size=self.saved.size_of(volume), volume_id=existing.get(volume, ""), hosts=hosts)
+                    yield Fill(size=self.saved.size_of(volume), volume_id=existing_ids.get(volume, ""), hosts=hosts)
 
     def _find_newer_data(self, selected: Sequence[SavedApp], users: VolumeUsers) -> list[StoredVolume]:
         """Return the trash entries and ownerless volumes of these apps that may be newer than the backup's data.
 
         If the backup lacks an app's data, all of that app's entries and ownerless volumes are returned, however old.
         """
-        since = {app.id: 0.0 if app.lacks_data else self.made for app in selected}
+        saved_at = {app.id: 0.0 if app.lacks_data else self.made for app in selected}
         # `entry.since` is the time at which the entry was put into the trash.
-        trash = (entry for agent in users.holdings for entry in agent.trash if entry.app in since)
-        trashed = [entry for entry in trash if entry.since is None or entry.since > since[entry.app]]
-        live = (volume for volume in users.list_valid_volumes() if volume.app in since and not volume.empty)
+        trash = (entry for agent in users.holdings for entry in agent.trash if entry.app in saved_at)
+        trashed = [entry for entry in trash if entry.since is None or entry.since > saved_at[entry.app]]
+        live = (volume for volume in users.list_valid_volumes() if volume.app in saved_at and not volume.empty)
         # An orphaned volume was reserved under a former framework id, so its instance cannot use it.
         return [*trashed, *(volume for volume in live if users.is_orphaned(volume) or not users.find_owner(volume))]
 
@@ -368,20 +373,25 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         with closing(ClusterConnection.open_through_ssh(context.cluster)) as connection:
             _require_still_missing(connection, plan.comebacks)
             secrets.set_missing(context, connection.marathon, plan.secrets)
-            for created in (*plan.groups, *(item.definition for item in plan.comebacks if not item.exists)):
+            for created in (
+                *plan.groups,
+                *(app_comeback.definition for app_comeback in plan.comebacks if not app_comeback.exists),
+            ):
                 context.record_change(f"{created['id']} created")
             comeback.create_suspended(connection, plan.comebacks, plan.groups)
 
         refills = self._fill_volumes(plan, context)
 
         with closing(ClusterConnection.open_through_ssh(context.cluster)) as connection:
-            for item in plan.comebacks:
-                context.record_change(f"{item.id} applied")
+            for app_comeback in plan.comebacks:
+                context.record_change(f"{app_comeback.id} applied")
             comeback.start_apps(connection, plan.comebacks, self.emit)
-        for filling in refills:
-            filling.await_return()
+        for app_refill in refills:
+            app_refill.await_return()
 
-        if unplaced := [item.id for item in plan.comebacks if item.obstacle is Obstacle.NO_AGENT]:
+        if unplaced := [
+            app_comeback.id for app_comeback in plan.comebacks if app_comeback.obstacle is Obstacle.NO_AGENT
+        ]:
             unplaced_list = list_some(unplaced, "in all")
             raise MesosctlError(
                 f"{unplaced_list}: not restored yet, because the constraints allow none of these agents",
@@ -411,8 +421,8 @@ def _find_unavailable(app: SavedApp, users: VolumeUsers) -> list[Resident]:
 
     The list is empty if the saved definition has no volumes, because the agents may then not have been asked.
     """
-    own = (resident for resident in users.residents if resident.app == app.id)
-    return [resident for resident in own if app.spec.resident and users.lacks_volumes(resident)]
+    app_instances = (resident for resident in users.residents if resident.app == app.id)
+    return [resident for resident in app_instances if app.spec.resident and users.lacks_volumes(resident)]
 
 
 def _plan_refill(
@@ -431,8 +441,8 @@ def _plan_refill(
         can_start_over = Residents(apis.marathon).can_start_over()
     plan = refill.plan_refill(app, definition, users, is_new=is_new, can_start_over=can_start_over)
 
-    silent = {agent.host for agent in users.holdings if agent.error}
-    if plan.lost and silent.issuperset(fill_cost.list_possible_hosts(context.cluster, definition)):
+    silent_hosts = {agent.host for agent in users.holdings if agent.error}
+    if plan.lost and silent_hosts.issuperset(fill_cost.list_possible_hosts(context.cluster, definition)):
         raise RefusedError(
             f"the volume of {app.id} is unavailable, and no agent that responds may take the app; nothing was changed",
             fix=f"add an agent, or change its constraints, for example with `mesosctl app update {app.id} "
@@ -461,13 +471,13 @@ def _parse_definition(definition: Spec) -> RunSpec:
 
 
 def _find_obstacle(
-    context: ClusterReader, app: SavedApp, returning: Comeback, arrival: outgrowing.Arrival | None
+    context: ClusterReader, app: SavedApp, app_comeback: Comeback, arrival: outgrowing.Arrival | None
 ) -> Obstacle | None:
     """Return why a missing app must come back without instances, or None if it can start."""
     if app.lacks_data:
         return Obstacle.NO_DATA
-    needs_agent = app.instances or specs.instances_of(returning.definition)
-    if needs_agent and not fill_cost.list_possible_hosts(context.cluster, returning.definition):
+    needs_agent = app.instances or specs.instances_of(app_comeback.definition)
+    if needs_agent and not fill_cost.list_possible_hosts(context.cluster, app_comeback.definition):
         return Obstacle.NO_AGENT
     return Obstacle.OTHER_MESOS if arrival and app.id in arrival.suspended else None
 
@@ -496,7 +506,9 @@ def _require_still_missing(connection: ClusterConnection, comebacks: Sequence[Co
     A pipeline may have deployed it while the operator was being asked, and that definition must not be replaced.
     """
     missing = {item.id for item in comebacks if not item.exists}
-    if created := sorted(missing.intersection(connection.list_ids() if missing else ())):
+    if not missing:
+        return
+    if created := sorted(missing.intersection(connection.list_ids())):
         raise RefusedError(
             f"{list_some(created, 'in all')}: created meanwhile; nothing was changed", fix="run this again"
         )

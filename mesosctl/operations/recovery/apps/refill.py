@@ -96,9 +96,9 @@ class RefillPlan:
         If an app has only one instance, its host name ends in `-0`. So a single saved instance whose host name ends in
         `-0` needs no renaming.
         """
-        named = (item for item in self.assignments if item.saved.hostname)
-        moving = [item.saved for item in named if not (item.target and item.target.id == item.saved.id)]
-        return any(len(self.assignments) > 1 or not saved.hostname.endswith("-0") for saved in moving)
+        with_hostname = (item for item in self.assignments if item.saved.hostname)
+        reassigned = [item.saved for item in with_hostname if not (item.target and item.target.id == item.saved.id)]
+        return any(len(self.assignments) > 1 or not saved.hostname.endswith("-0") for saved in reassigned)
 
 
 def plan_refill(
@@ -117,9 +117,8 @@ def plan_refill(
     names = _map_volume_names(app, list_volume_names(definition))
     on_agents = {volume.id: volume for volume in users.list_valid_volumes()}
     residents = [resident for resident in users.residents if resident.app == app.id]
-    stranded = [
-        resident for resident in residents if set(users.orphans or ()) & set(_get_volume_ids(resident).values())
-    ]
+    orphans = set(users.orphans or ())
+    stranded = [resident for resident in residents if not orphans.isdisjoint(_get_volume_ids(resident).values())]
     _require_suspended(stranded, "is orphaned")
 
     usable = [resident for resident in residents if resident not in stranded]
@@ -236,7 +235,8 @@ def _plan_replacements(
     if target.site is None:
         return []
 
-    ids, replacements = _get_volume_ids(target), []
+    ids = _get_volume_ids(target)
+    replacements = []
     for volume in saved.volumes:
         name = names[volume.path]
         if name not in ids:
@@ -286,7 +286,8 @@ class Refill:
 
     def await_return(self) -> None:
         """Wait until the instances that are meant to run are healthy."""
-        app, awaited = self._plan.app, [instance for instance in self._released if not instance.suspended]
+        app = self._plan.app
+        awaited = [instance for instance in self._released if not instance.suspended]
         try:
             with self._connect_residents() as residents:
                 for instance in awaited:
@@ -320,12 +321,14 @@ class Refill:
                 if not (assignment.target and assignment.target.site):
                     held[assignment.saved.id] = self._create_volumes(residents, assignment.target, number)
 
-            placed = {item.saved.id: item.target for item in self._plan.assignments if item.target and item.target.site}
-            for instance in placed.values():
+            with_volumes = {
+                item.saved.id: item.target for item in self._plan.assignments if item.target and item.target.site
+            }
+            for instance in with_volumes.values():
                 self._stop_instance(residents, instance)
-            for id, instance in placed.items():
-                held[id] = residents.wait(instance.id, _is_stopped, "stopped")
-                if _get_volume_ids(held[id]) != _get_volume_ids(instance):
+            for saved_id, instance in with_volumes.items():
+                held[saved_id] = residents.wait(instance.id, _is_stopped, "stopped")
+                if _get_volume_ids(held[saved_id]) != _get_volume_ids(instance):
                     raise MesosctlError(f"the volumes of {instance.app} have just changed", fix="run this again")
         return held
 
@@ -336,8 +339,8 @@ class Refill:
         if not _is_out_of_service(instance):
             self._context.events.say(f"Waiting until the master has lost sight of {app} on {host}")
             try:
-                with self._connect_residents(NOTICE_SECONDS) as impatient:
-                    impatient.wait(instance.id, _is_out_of_service, "unreachable")
+                with self._connect_residents(NOTICE_SECONDS) as short_timeout_client:
+                    short_timeout_client.wait(instance.id, _is_out_of_service, "unreachable")
             except ResidentTimeout:
                 raise MesosctlError(
                     f"the master still sees a task of {app}, so its volume was not given up",
@@ -365,8 +368,8 @@ class Refill:
             instance = residents.add(app, HOLD, seconds=None)
 
         try:
-            with self._connect_residents(PLACING_SECONDS) as impatient:
-                return impatient.wait(instance.id, _is_stopped, "placed")
+            with self._connect_residents(PLACING_SECONDS) as short_timeout_client:
+                return short_timeout_client.wait(instance.id, _is_stopped, "placed")
         except ResidentTimeout:
             raise MesosctlError(
                 f"no agent can take the volumes of {app}",
@@ -384,12 +387,16 @@ class Refill:
 
     def _fill_instance(self, saved: SavedInstance, instance: Resident) -> None:
         """Copy the data of a saved instance into the volumes of `instance`, and give it the saved host name."""
-        context, data, ids = self._context, self._data, _get_volume_ids(instance)
+        context, data = self._context, self._data
+        volume_ids = _get_volume_ids(instance)
         for source in saved.volumes:
-            stream, name = data.volumes.index(source), self._plan.names[source.path]
-            volume, size = await_volume(context, ids[name], self._find_host_name(instance)), data.streams.size(stream)
+            # The backup has one tar stream for each volume, in the order of `data.volumes`.
+            stream_index = data.volumes.index(source)
+            name = self._plan.names[source.path]
+            volume = await_volume(context, volume_ids[name], self._find_host_name(instance))
+            size = data.streams.size(stream_index)
             context.events.say(f"Filling {source.app}: volume {name} on {volume.host}")
-            with closing(data.streams.read(stream)) as chunks, data.meter(source.app, size) as on_progress:
+            with closing(data.streams.read(stream_index)) as chunks, data.meter(source.app, size) as on_progress:
                 fill_volume(
                     context,
                     volume,

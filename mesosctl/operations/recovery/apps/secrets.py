@@ -118,12 +118,12 @@ def _read_present_records(context: ClusterReader, backup: Data, names: Sequence[
 def _decrypt_value(data: Data, name: str, keys: SecretKeys) -> bytes | None:
     """Return the value of a secret in `data`, or None if its record is unreadable or none of the keys fits."""
     try:
-        sealed = msgspec.convert(trees.decode_record(data, trees.SECRET + name), _Sealed)
+        encrypted = msgspec.convert(trees.decode_record(data, trees.SECRET + name), _Sealed)
     except msgspec.ValidationError:
         return None
     by_fingerprint: Mapping[str, bytes] = {secret_cipher.fingerprint(key): key for key in map(str.encode, keys)}
-    key = by_fingerprint.get(sealed.key)
-    return secret_cipher.decrypt(key, name, sealed.data) if key else None
+    key = by_fingerprint.get(encrypted.key)
+    return secret_cipher.decrypt(key, name, encrypted.data) if key else None
 
 
 def _compare_values(saved: bytes | None, present: bytes | None) -> SecretState:
