@@ -2,7 +2,10 @@
 
 The input is a "survey" of each host that the operator has listed: its running services and configuration files. From
 these, `draft_inventory` derives each host's name and roles, further hosts that the listed ones refer to, and the
-cluster's settings. Whatever the inventory cannot express becomes a "remark" for the operator.
+cluster's settings.
+
+The result is a `Draft`. Its `hosts` has the inventory's keys for each host, and its `values` has all other keys.
+Whatever the inventory cannot express becomes a "remark", which is a note for the operator.
 """
 
 from __future__ import annotations
@@ -32,8 +35,9 @@ class Read(NamedTuple):
     """A host from the command line, with the survey that was read from it."""
 
     target: GivenHost
+    """The host as it was given: its name, and its address, user and port for SSH."""
     named: bool
-    """Whether the operator gave it a name."""
+    """Whether the operator chose the name in `target`. Otherwise that name was generated."""
     survey: Survey
 
 
@@ -97,9 +101,10 @@ def draft_inventory(hosts: Sequence[Read], name: str | None, key_file: Path | No
 
 
 def _collect_registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
-    """Return the names under which agents are registered with the master, by their addresses.
+    """Return the names under which agents are registered with the master, by the agents' addresses.
 
-    An agent that has registered from a loopback address runs on the master's own host.
+    An agent that has registered from a loopback address runs on the master's own host, so its name is listed under all
+    addresses of that host.
     """
     registered: dict[str, str] = {}
     for host in hosts:
@@ -130,10 +135,11 @@ def _find_programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
 
 
 def _choose_host_name(host: Read, agent: Mapping[str, str] | None, registered: Mapping[str, str], draft: Draft) -> str:
-    """Return the host's name in the inventory: the one that the operator gave, or else its host name.
+    """Return the host's name in the inventory: the name that the operator gave, or else its own host name.
 
-    An agent keeps the name under which it is registered, because another name would make it a new agent. `agent` has
-    the flags of the host's agent, if any. A name that is invalid or already taken is replaced.
+    An agent keeps the name under which it is registered, because another name would make it a new agent. `agent_flags`
+    is None if the host has no agent. An invalid name is replaced by the name from the command line, and a name that is
+    already taken by one such as `node1`.
     """
     name = host.target.name if host.named else host.survey.hostname
     if agent is not None:
@@ -152,8 +158,9 @@ def _choose_host_name(host: Read, agent: Mapping[str, str] | None, registered: M
 
 
 def _draft_host(host: Read, programs: Mapping[Role, object], draft: Draft) -> dict[str, Any]:
-    """Return a host's entry in `hosts`. Its address is the one by which ZooKeeper's ensemble knows it, if there is
-    one.
+    """Return the keys of one host in the inventory's `hosts`.
+
+    If the host runs ZooKeeper, its address is the IP address by which the other ZooKeeper servers know it.
     """
     survey, target = host.survey, host.target
     roles = [Role.ZOOKEEPER] if survey.zookeeper else []
@@ -175,12 +182,14 @@ def _draft_host(host: Read, programs: Mapping[Role, object], draft: Draft) -> di
 def _make_loopback_agent_flags(address: str, survey: Survey) -> dict[str, str]:
     """Return the flags for an agent that has registered from a loopback address.
 
-    Its running executors know it as 127.0.1.1, and would exit if it listened only on the host's address.
+    Its running executors reach it at that address, such as 127.0.1.1. They would exit if the agent listened only on the
+    host's real address.
     """
     return {"ip": "0.0.0.0", "advertise_ip": address if address in survey.addresses else survey.addresses[0]}
 
 
 def _is_address(text: str) -> bool:
+    """Return whether a text is an IP address, other than the wildcards 0.0.0.0 and `::`."""
     try:
         return not ipaddress.ip_address(text.strip("[]")).is_unspecified
     except ValueError:
@@ -256,7 +265,7 @@ def _find_mentioned_hosts(
 def _assume_more_masters(others: Mapping[str, Other], masters: Mapping[str, Mapping[str, str]], draft: Draft) -> None:
     """If the quorum implies more masters than are known, give that role to unsurveyed ZooKeeper servers.
 
-    That is where masters usually run.
+    Masters usually run on the same hosts as ZooKeeper. `masters` has the flags of each surveyed master.
     """
     quorum = max((int(flags["quorum"]) for flags in masters.values() if flags.get("quorum", "").isdecimal()), default=1)
     count = len(masters) + sum(Role.MASTER in other.roles for other in others.values())
@@ -270,6 +279,7 @@ def _assume_more_masters(others: Mapping[str, Other], masters: Mapping[str, Mapp
 
 
 def _look_up_in_hosts_file(survey: Survey, address: str) -> str:
+    """Return the first name that a host's /etc/hosts has for an address, or ""."""
     for line in survey.files.get("/etc/hosts", "").splitlines():
         words = line.partition("#")[0].split()
         if len(words) > 1 and words[0] == address:
@@ -298,6 +308,7 @@ def _draft_settings(
 
     if masters:
         mesos.draft_masters(masters, surveys, draft)
+        # `mesos.cluster` defaults to the cluster's name, so it need not repeat that name.
         if draft.values.get("mesos", {}).get("cluster") == draft.values["name"]:
             del draft.values["mesos"]["cluster"]
     if agents:
@@ -335,7 +346,7 @@ def _draft_hosts_file(
 ) -> None:
     """Set `hosts_file: false` if all agents are registered under IP addresses instead of names.
 
-    They keep those addresses as their names only if mesosctl writes no names into /etc/hosts.
+    If mesosctl wrote host names into /etc/hosts, these agents would register under those names instead.
     """
     names = [
         registered.get(str(draft.hosts[host]["address"])) or flags.get("hostname", "") for host, flags in agents.items()

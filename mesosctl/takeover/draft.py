@@ -17,7 +17,7 @@ from mesosctl.settings.section import Section
 from mesosctl.support.text import list_some
 
 Place = tuple[str, ...]
-"""The path of a key of the inventory."""
+"""The path of a key of the inventory, such as `("mesos", "agent", "port")`."""
 
 
 class Remark(NamedTuple):
@@ -81,7 +81,8 @@ class Draft:
     def choose_common_settings(self, by_host: Mapping[str, Mapping[str, str]], what: str) -> dict[str, str]:
         """Return for each setting the value that most hosts have, and add a remark for each host that differs.
 
-        A setting that most hosts lack is left out. `what` is the service or file that the remarks name.
+        A setting that most hosts lack is left out. `source` is the service or file that has the settings, as the
+        remarks call it.
         """
         agreed: dict[str, str] = {}
         for name in dict.fromkeys(name for settings in by_host.values() for name in settings):
@@ -93,6 +94,7 @@ class Draft:
             is_secret = any(holds_secret(name, value) for value in values.values() if value)
             for host, value in values.items():
                 if value != common:
+                    # A remark must not show a secret value.
                     difference = f"another {name}" if is_secret else _describe_difference(name, value, common)
                     self.remark(host, f"{what} has {difference}; the inventory has one value for all hosts")
         return agreed
@@ -112,12 +114,18 @@ def find_default(place: Place) -> Any:
 
 
 def keys_of(place: Place) -> list[str]:
-    """Return the keys of a section in the order of the documentation, or none for a mapping with free names."""
+    """Return the keys of a section in the order of the documentation.
+
+    The list is empty for a mapping whose keys the user chooses, such as `flags`.
+    """
     section = _find_section(place)
     return list(section.keys) if section else []
 
 
 def _find_section(place: Place) -> Section | None:
+    """Return the declaration of the inventory's section at this path, or None if the path does not lead to a
+    section.
+    """
     section = INVENTORY
     for name in place:
         key = section.keys.get(name)
@@ -128,5 +136,8 @@ def _find_section(place: Place) -> Section | None:
 
 
 def to_int_if_numeric(text: str) -> int | str:
-    """Return a text of digits as an integer, which needs no quotes in YAML, and any other text unchanged."""
+    """Return a text of digits as an integer, which needs no quotes in YAML.
+
+    Any other text is returned unchanged. So is a number with leading zeros, which the integer would lose.
+    """
     return int(text) if text.isdecimal() and str(int(text)) == text else text

@@ -1,7 +1,8 @@
 """Connects to the hosts of a cluster that has no inventory yet, for `mesosctl init --from`.
 
 The SSH code needs a `Cluster`, so a provisional one is made from the hosts on the command line. It is used to "survey"
-the hosts, that is, to read their services and configuration.
+the hosts, that is, to read their services and configuration. A `Run` holds the SSH connections, and its `Report` says
+which hosts have failed.
 """
 
 from __future__ import annotations
@@ -22,13 +23,15 @@ from mesosctl.transport.ssh import SshTransport
 
 
 def store_keys(cluster: DeclaredCluster, unread: Collection[str]) -> list[str]:
-    """Store the SSH host keys that this user or machine already knows in the cluster's state, as `hosts trust` does.
+    """Copy the SSH host keys that the user or this machine already trusts into the cluster's own known_hosts file.
 
-    They must be stored there because they are installed on the hosts. The hosts in `unread`, which were not surveyed,
-    are not contacted. Return the names of the hosts whose keys are not known.
+    `hosts trust` does the same. The keys must be in that file, because mesosctl installs them on the hosts from there.
+    The hosts in `unsurveyed` are not contacted. Return the names of the hosts whose keys are not known.
     """
     findings = scan(cluster, [host for host in cluster.hosts if host.name not in unread])
+    # A `pinned` key is in the cluster's file already.
     store(cluster, [finding for finding in findings if finding.state is State.KNOWN and not finding.pinned])
+
     others = list_stored_keys(cluster, [host for host in cluster.hosts if host.name in unread])
     unknown = [finding.host for finding in findings if finding.state is not State.KNOWN]
     return [*unknown, *(finding.host for finding in others if not finding.stored)]

@@ -41,17 +41,19 @@ FOLDERS = {
 """The folders that have one file for each flag, named after it. Files named `?name` and `?no-name` are switches."""
 PREFIX = {"mesos-master": "MESOS_", "mesos-agent": "MESOS_", "marathon": "MARATHON_"}
 NO_FLAGS = {"native_library", "native_java_library", "home", "app_jar", "args", "log_level", "jar"}
-"""Variables that have a program's prefix, but are not flags."""
+"""Variables that have a program's prefix, but are not flags. They are listed in lower case, without the prefix."""
 MESOSPHERE = {"LOGS": "log_dir", "PORT": "port", "IP": "ip", "CLUSTER": "cluster", "ISOLATION": "isolation"}
-"""Variables of /etc/default that the start scripts of Mesosphere and Clusterd turn into flags."""
+"""Variables of /etc/default, and the flags that the start scripts of the Mesosphere and Clusterd packages make of
+them.
+"""
 SHORT = {"ip": "LIBPROCESS_IP", "port": "LIBPROCESS_PORT"}
-"""Flags of Mesos that can also be set by a variable of libprocess."""
+"""Flags of Mesos that can also be set by a variable of libprocess, which is Mesos' networking library."""
 
 
 def find_flags(survey: Survey, program: str) -> dict[str, str] | None:
     """Return a program's flags by name, or None if the program is neither running nor configured on the host.
 
-    A switch of Marathon has the value "".
+    A flag of Marathon that takes no value is returned with the value "".
     """
     process = survey.process(program)
     if process:
@@ -61,6 +63,7 @@ def find_flags(survey: Survey, program: str) -> dict[str, str] | None:
     is_configured = False
     for path in FILES[program]:
         if path in survey.files:
+            # An `-env.sh` file is written by the operator, so it shows that the program is meant to run on this host.
             is_configured = is_configured or path.endswith("-env.sh")
             configured |= _parse_variables(_read_shell_variables(survey.files[path]), program)
 

@@ -1,7 +1,8 @@
 """Formats the `Draft` that `mesosctl init --from` has read from a cluster's hosts as the YAML of an inventory.
 
 Each top-level key gets its description as a comment. The draft's remarks, which say what the hosts have that the
-inventory does not express, are listed at the end.
+inventory does not express, are listed at the end. An "unsurveyed" host was not read, and is known only from the
+configuration of other hosts.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ Line = tuple[Place, str]
 
 
 def format_draft(draft: Draft, others: Sequence[Other], path: Path) -> str:
-    """Return the text of a valid inventory. `others` are the hosts that were not surveyed.
+    """Return the text of a valid inventory. `path` is the file for which it is meant.
 
     The text is validated. A key that causes an error is removed from the draft, with a remark that says why, until no
     error remains. Raise MesosctlError if the error is in a key that cannot be left out.
@@ -84,7 +85,9 @@ def _format_lines(draft: Draft, others: Sequence[Other]) -> Iterator[Line]:
 
 
 def _format_key(place: Place, value: Any, indent: str) -> Iterator[Line]:
-    """Yield the lines of one key. The keys of a section are in the order of the documentation."""
+    """Yield the lines of one key. The keys of a section are in the order of the documentation, and unknown ones
+    last.
+    """
     if not isinstance(value, Mapping):
         yield place, f"{indent}{format_flow(place[-1])}: {format_flow(value)}"
         return
@@ -97,6 +100,7 @@ def _format_key(place: Place, value: Any, indent: str) -> Iterator[Line]:
 
 
 def _format_remarks(draft: Draft) -> str:
+    """Return the draft's remarks as a YAML comment with a bulleted list, or "" if there are none."""
     if not draft.remarks:
         return ""
     lines = ["", "# What the hosts have, and this inventory does not say:"]

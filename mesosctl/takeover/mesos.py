@@ -1,7 +1,8 @@
 """Translates the flags of masters, agents and Marathons that were set up by hand into keys of an inventory.
 
-This is part of `mesosctl init --from`. The keys are set in a `Draft`. An inventory has one value of a flag for all
-hosts, so the most common one is chosen. A host that differs gets a "remark", which is a note for the operator.
+This is part of `mesosctl init --from`. A `Survey` has the files and processes of one host, and the keys are set in a
+`Draft`. An inventory has one value of a flag for all hosts, so the most common value is chosen. A host that differs
+gets a "remark", which is a note for the operator.
 """
 
 from __future__ import annotations
@@ -48,9 +49,7 @@ def parse_zk_url(url: str) -> Election | None:
 
 
 def url_of(survey: Survey, flags: Mapping[str, str]) -> str:
-    """Return the address in a program's flag `zk` or `master`. If the flag is a file:// path, return that file's
-    text.
-    """
+    """Return the address in a program's flag `zk` or `master`. For a file:// path, return the text of that file."""
     value = flags.get("zk") or flags.get("master", "")
     return survey.files.get(value.removeprefix("file://"), "").strip() if value.startswith("file://") else value
 
@@ -68,7 +67,8 @@ def draft_masters(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -
 def draft_agents(by_host: Flags, draft: Draft) -> None:
     """Set the keys below `mesos.agent`, and the attributes and resources of each agent.
 
-    Attributes and resources go into `mesos.agent` if there are several agents, and all were read and have the same.
+    Attributes and resources are normally set on each host. They are set once, in `mesos.agent`, if the cluster has
+    several agents, all of them were surveyed, and all have the same values.
     """
     agent_count = sum(Role.AGENT in keys["roles"] for keys in draft.hosts.values())
     usable_flags = _select_usable_flags(by_host, "mesos-agent", draft)
@@ -85,6 +85,7 @@ def draft_agents(by_host: Flags, draft: Draft) -> None:
                 draft.hosts[host][name] = values
 
     agreed = draft.choose_common_settings(usable_flags, "mesos-agent")
+    # mesosctl derives this flag from the hosts' roles.
     agreed.pop("master", None)
     words = [word.strip() for word in agreed.pop("containerizers").split(",")]
     draft.set(("mesos", "agent", "containerizers"), tuple(words))
@@ -94,8 +95,8 @@ def draft_agents(by_host: Flags, draft: Draft) -> None:
 def draft_marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set the keys below `marathon`: its path in ZooKeeper, its port, its other flags and its home folder.
 
-    Marathon's known secret flags become references to variables. Any other flag with a secret is left out, with a
-    remark.
+    For a flag that is known to be secret, the inventory refers to an environment variable. Any other flag with a secret
+    is left out, with a remark.
     """
     flags = {
         host: {name: value for name, value in host_flags.items() if name not in OF_HOST}
@@ -126,13 +127,17 @@ def draft_marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft)
 def _draft_zk_path(
     url: str, surveys: Mapping[str, Survey], by_host: Flags, place: tuple[str, ...], draft: Draft
 ) -> None:
-    """Set the key at `place` to the path of a zk:// address, and `zookeeper.credentials` if the address has a user."""
+    """Set the key at `key_path` to the path of a zk:// address, and `zookeeper.credentials` if the address has a
+    user.
+    """
+    # If `url` is a file:// path, the file is read from the first host.
     host = next(iter(by_host))
     zk_address = parse_zk_url(url_of(surveys[host], {"zk": url}))
     if not zk_address:
         if url:
             draft.remark("", f"{'.'.join(place)}: the address of ZooKeeper cannot be read")
         return
+
     draft.set(place, zk_address.path)
     if zk_address.username:
         password = draft.refer_to_secret(
@@ -147,7 +152,8 @@ def _draft_zk_path(
 def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, str]]:
     """Return the flags of each host that an inventory can contain, including the program's own defaults.
 
-    Unknown flags and those that follow from the host are dropped. So are flags that hold a secret, with a remark.
+    Unknown flags are dropped, and so are those that follow from the host's name and address. A flag that holds a secret
+    is dropped with a remark.
     """
     known_flags = load_mesos_flags(program.removeprefix("mesos-"))
     chosen: dict[str, dict[str, str]] = {}
@@ -165,10 +171,10 @@ def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str
 
 
 def _draft_flags(agreed: Mapping[str, str], owned: Mapping[str, str], free: tuple[str, ...], draft: Draft) -> None:
-    """Set each flag in the draft, either as its own inventory key or in the mapping of flags at the path `free`.
+    """Set each flag in the draft, either as its own inventory key or in the mapping of flags at `flags_path`.
 
-    `owned` has the key for each flag that mesosctl sets itself. Such a flag is dropped unless that key is below
-    `mesos`.
+    `owned` has the flags that mesosctl sets itself, each with the setting that it is derived from, such as
+    `mesos.master.port`. Such a flag is dropped unless that setting is a key below `mesos`.
     """
     for name, value in agreed.items():
         place = owned.get(name, "")

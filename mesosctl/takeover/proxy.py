@@ -1,11 +1,12 @@
 """Derives the inventory's `proxy` section from the configuration files of hosts that were set up by hand.
 
-This is part of `mesosctl init --from`. Each tool that can use a proxy, such as git or wget, has a `Takeover` (see
-`tasks/proxy/tool.py`), which says which files are the tool's and finds the settings in them. A tool's "switch" is its
-key in `proxy.tools`.
+This is part of `mesosctl init --from`. A `Survey` has the files of one host, and the keys are set in a `Draft`.
 
-The inventory has one proxy for all tools and hosts, so the most common one is chosen. Any other becomes a "remark",
-which is a note for the operator.
+Each tool that can use a proxy, such as git or wget, has a `Takeover` (see `tasks/proxy/tool.py`), which says which
+files are the tool's and finds the settings in them. A tool's "switch" is its key in `proxy.tools`.
+
+The inventory has one proxy for all tools and hosts, so the most common proxy is chosen. Any other proxy becomes a
+"remark", which is a note for the operator.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ class FoundSetting(NamedTuple):
     tool: str
     """The switch of the tool whose file it is."""
     kind: str
-    """`http`, `https`, `ftp` or `no`."""
+    """The scheme that the proxy is for (`http`, `https` or `ftp`), or `no` for a `no_proxy` list."""
     value: str
 
 
@@ -85,7 +86,7 @@ def _remark_other_proxies(host: str, settings: Sequence[FoundSetting], chosen: M
 
 
 def _remark_unset_tools(host: str, settings: Sequence[FoundSetting], tools_in_use: set[str], draft: Draft) -> None:
-    """Add a remark if a host lacks the proxy of a tool that has one on other hosts."""
+    """Add a remark if a tool has a proxy on other hosts, but none on this host."""
     roles = draft.hosts[host]["roles"]
     tools_for_host = {tool.switch for tool in TOOLS if tool.role is None or tool.role in roles}
     unset = (tools_in_use & tools_for_host) - {setting.tool for setting in settings}
@@ -108,7 +109,7 @@ def _find_settings(survey: Survey) -> Iterator[FoundSetting]:
 
 
 def _find_owner(path: str) -> tuple[str, Takeover] | None:
-    """Return the switch and the `Takeover` of the first tool that claims a file."""
+    """Return the switch and the `Takeover` of the first tool whose configuration files include this path."""
     for tool in TOOLS:
         if tool.takeover and re.fullmatch(tool.takeover.path_pattern, path):
             return tool.switch, tool.takeover
@@ -143,7 +144,10 @@ def _set_login(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSettin
 
 
 def _set_exceptions(lists: list[str], draft: Draft) -> None:
-    """Set `proxy.no_proxy` from the tools' lists. The cluster's own hosts are left out, as mesosctl adds them."""
+    """Set `proxy.no_proxy` from the tools' comma-separated lists of hosts, domains and networks.
+
+    The cluster's own hosts are left out, because mesosctl adds them. `NoProxy()` has the defaults, such as localhost.
+    """
     words = dict.fromkeys(word.strip() for text in lists for word in text.split(",") if word.strip())
     hosts: list[str] = list(NoProxy().hosts)
     by_kind: dict[str, Any] = {"domains": [], "cidrs": []}

@@ -37,10 +37,11 @@ class FoundProcess:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FoundZooCfg:
-    """The path of a zoo.cfg, and the server id and the owner of its data directory."""
+    """The path of a zoo.cfg, and what is known about the data directory that it configures."""
 
     path: str
     myid: int | None
+    """The server's id, from the file `myid` in the data directory."""
     owner: str
     """The user who owns the data, or "" if there is no data."""
 
@@ -56,7 +57,7 @@ class Survey:
     processes: tuple[FoundProcess, ...] = ()
     zookeeper: FoundZooCfg | None = None
     prefix: str = ""
-    """The prefix under which Mesos is installed, or "" if it is not."""
+    """The directory under which Mesos is installed, such as /usr/local, or "" if Mesos is not installed."""
     marathon_home: str = ""
     """A folder with Marathon's bin/start, "" if there is none."""
     agents: Mapping[str, str] = field(default_factory=dict)
@@ -64,8 +65,9 @@ class Survey:
     enabled: frozenset[str] = frozenset()
     """The units that start at boot."""
     selinux: str = ""
-    """`enforcing`, `permissive`, or "" if the kernel has none."""
+    """`enforcing`, `permissive`, or "" if SELinux is disabled or missing."""
     sudo_keeps_proxy: bool = False
+    """Whether sudo passes the proxy's environment variables on."""
 
     def process(self, program: str) -> FoundProcess | None:
         """Return the running process of a program, or None."""
@@ -85,7 +87,10 @@ class Survey:
 
 
 def collect_surveys(run: Run) -> dict[str, Survey]:
-    """Return the survey of each host of the run, by host name. A host that fails drops out of the run."""
+    """Return the survey of each host, by host name.
+
+    `run` has the SSH connections. A host that fails is recorded in the run's report, and has no survey.
+    """
     return {
         host: parse_survey(answer) for host, answer in ask(run, "survey", lambda host: make_survey_script()).items()
     }
@@ -104,7 +109,11 @@ def _list_proxy_files() -> str:
 
 
 def parse_survey(answer: PrintedValues) -> Survey:
-    """Return the survey in the values that `survey.sh` has printed on a host."""
+    """Return the survey in the values that `survey.sh` has printed on a host.
+
+    The script prints each value under a key, and a key may occur several times.
+    """
+    # Each of these values is `PATH MYID OWNER`. Only the first zoo.cfg counts.
     configs = [text.rsplit(" ", 2) for text in answer.all("zookeeper")]
     agents: dict[str, str] = {}
     for packed in answer.all("slaves"):

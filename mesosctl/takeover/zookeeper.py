@@ -24,6 +24,7 @@ DEFAULTS = {
 }
 """ZooKeeper's own defaults for settings that mesosctl would set to something else."""
 SERVERS = re.compile(r"server\.[0-9]+|group\.[0-9]+|weight\.[0-9]+")
+"""Matches the settings of zoo.cfg that define the servers of the ensemble, their groups and their weights."""
 
 
 def parse_zoo_cfg(survey: Survey) -> dict[str, str]:
@@ -61,12 +62,16 @@ def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
 
 
 def _select_shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str, str]:
-    """Return a server's settings with ZooKeeper's defaults, but without the ensemble's members and its own address."""
+    """Return those of a server's settings that all servers can share, completed with ZooKeeper's defaults.
+
+    The list of the ensemble's members is left out, and so is a `clientPortAddress` that is the server's own address.
+    """
     server_settings = {**DEFAULTS, **parse_zoo_cfg(survey)}
     for name in [name for name in server_settings if SERVERS.fullmatch(name)]:
         value = server_settings.pop(name)
         if not name.startswith("server.") or "observer" in value:
             draft.remark(host, f"{name}={value}: mesosctl has neither observers nor groups of servers")
+
     if server_settings.get("clientPortAddress", "").strip("[]") in survey.names():
         address = server_settings.pop("clientPortAddress")
         draft.remark(host, f"ZooKeeper listens on {address} only; the inventory has no such setting for one host")
@@ -74,7 +79,9 @@ def _select_shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str
 
 
 def _draft_setting(name: str, value: str, draft: Draft) -> None:
-    """Put a setting of zoo.cfg at its key in the inventory, or add a remark that says why it has none."""
+    """Put a setting of zoo.cfg at its key in the inventory, or add a remark that says why it has no key."""
+    # For a setting that mesosctl writes itself, `source` is the inventory key that it comes from. If there is no such
+    # key, it is a phrase such as "the hosts with the role zookeeper".
     place = OWNED_ZOOKEEPER.get(name, "")
     if name == "4lw.commands.whitelist":
         draft.set(("zookeeper", "commands"), tuple(word.strip() for word in value.split(",")))
