@@ -69,35 +69,35 @@ def draft_inventory(hosts: Sequence[Read], name: str | None, key_file: Path | No
         **({"key": str(key_file)} if key_file else {}),
     }
 
-    registered = _collect_registered_agents(hosts)
+    agent_names_by_address = _collect_registered_agents(hosts)
     for host in hosts:
         programs = _find_programs(host, draft)
         if not programs and not host.survey.zookeeper:
             draft.remark(host.target.address, "it runs neither ZooKeeper nor Mesos nor Marathon, and is left out")
             continue
 
-        host_name = _choose_host_name(host, programs.get(Role.AGENT), registered, draft)
+        host_name = _choose_host_name(host, programs.get(Role.AGENT), agent_names_by_address, draft)
         surveys[host_name] = host.survey
         for role, program_flags in programs.items():
             flags_by_role[role][host_name] = program_flags
         draft.hosts[host_name] = _draft_host(host, programs, draft)
 
         # If the cluster knows the host by another address than the operator does, SSH keeps using the operator's.
-        reached_at = (
-            {} if draft.hosts[host_name]["address"] == host.target.address else {"address": host.target.address}
-        )
-        if ssh := {**reached_at, **make_ssh_overrides(host.target, user, port)}:
+        is_known_by_given_address = draft.hosts[host_name]["address"] == host.target.address
+        ssh_address = {} if is_known_by_given_address else {"address": host.target.address}
+        if ssh := {**ssh_address, **make_ssh_overrides(host.target, user, port)}:
             draft.hosts[host_name]["ssh"] = ssh
+
     if not surveys:
         raise MesosctlError(
             "no ZooKeeper, Mesos or Marathon was found on these hosts",
             fix="for new hosts, leave out --from: mesosctl init HOST...",
         )
 
-    others = _add_unsurveyed_hosts(surveys, flags_by_role, draft)
+    unsurveyed_hosts = _add_unsurveyed_hosts(surveys, flags_by_role, draft)
     _draft_settings(surveys, flags_by_role, name, draft)
-    _draft_hosts_file(hosts, flags_by_role[Role.AGENT], registered, draft)
-    return draft, others
+    _draft_hosts_file(hosts, flags_by_role[Role.AGENT], agent_names_by_address, draft)
+    return draft, unsurveyed_hosts
 
 
 def _collect_registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
@@ -120,13 +120,13 @@ def _find_programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
     If any of these three is running, the stopped ones are left out. Otherwise all that are configured count.
     """
     survey = host.survey
-    running = {process.program for process in survey.processes}
+    running = {process.program for process in survey.processes} - {"zookeeper"}
     by_role: dict[Role, Mapping[str, str]] = {}
     for role, program in PROGRAMS.items():
         program_flags = find_flags(survey, program)
         if program_flags is None:
             continue
-        if running - {"zookeeper"} and program not in running:
+        if running and program not in running:
             if survey.starts_at_boot(program):
                 draft.remark(host.target.address, f"{program} starts at boot but is not running, so it is left out")
             continue
@@ -134,7 +134,9 @@ def _find_programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
     return by_role
 
 
-def _choose_host_name(host: Read, agent: Mapping[str, str] | None, registered: Mapping[str, str], draft: Draft) -> str:
+def _choose_host_name(
+    host: Read, agent_flags: Mapping[str, str] | None, agent_names_by_address: Mapping[str, str], draft: Draft
+) -> str:
     """Return the host's name in the inventory: the name that the operator gave, or else its own host name.
 
     An agent keeps the name under which it is registered, because another name would make it a new agent. `agent_flags`
@@ -142,9 +144,12 @@ def _choose_host_name(host: Read, agent: Mapping[str, str] | None, registered: M
     already taken by one such as `node1`.
     """
     name = host.target.name if host.named else host.survey.hostname
-    if agent is not None:
-        agent_name = next((registered[address] for address in host.survey.addresses if address in registered), "")
-        agent_name = agent_name or agent.get("hostname", "")
+    if agent_flags is not None:
+        agent_name = next(
+            (agent_names_by_address[address] for address in host.survey.addresses if address in agent_names_by_address),
+            "",
+        )
+        agent_name = agent_name or agent_flags.get("hostname", "")
         if agent_name and agent_name != name and not _is_address(agent_name):
             if host.named:
                 draft.remark(name, f"its agent is registered as {agent_name}, so that is its name in the inventory")
@@ -166,12 +171,13 @@ def _draft_host(host: Read, programs: Mapping[Role, object], draft: Draft) -> di
     roles = [Role.ZOOKEEPER] if survey.zookeeper else []
     keys: dict[str, Any] = {"address": target.address, "roles": (*roles, *programs)}
     if survey.zookeeper:
-        number = survey.zookeeper.myid or 1
-        keys["zookeeper_id"] = number
-        peer = zookeeper.find_peers(survey).get(number)
+        server_id = survey.zookeeper.myid or 1
+        keys["zookeeper_id"] = server_id
+        peer = zookeeper.find_peers(survey).get(server_id)
         if peer and _is_address(peer.address) and peer.address in survey.addresses:
             keys["address"] = peer.address
 
+    # The host's own master lists an agent with a loopback address, which can only be this host's agent.
     if Role.AGENT in programs and survey.addresses and any(map(is_loopback, survey.agents)):
         keys["flags"] = _make_loopback_agent_flags(keys["address"], survey)
     if keys["address"] != target.address:
@@ -197,13 +203,13 @@ def _is_address(text: str) -> bool:
 
 
 def _add_unsurveyed_hosts(
-    surveys: Mapping[str, Survey], by_role: Mapping[Role, Mapping[str, Mapping[str, str]]], draft: Draft
+    surveys: Mapping[str, Survey], flags_by_role: Mapping[Role, Mapping[str, Mapping[str, str]]], draft: Draft
 ) -> list[Other]:
     """Add the hosts that the surveyed ones refer to, with the roles that follow from that, and return them."""
     surveyed_names = {name for survey in surveys.values() for name in survey.names()}
     surveyed_names |= {str(keys["address"]) for keys in draft.hosts.values()}
     by_address: dict[str, Other] = {}
-    for address, role, zookeeper_id, name in _find_mentioned_hosts(surveys, by_role):
+    for address, role, zookeeper_id, name in _find_mentioned_hosts(surveys, flags_by_role):
         if address in surveyed_names or is_loopback(address):
             continue
         other = by_address.setdefault(address, Other(address))
@@ -211,13 +217,15 @@ def _add_unsurveyed_hosts(
         other.zookeeper_id = other.zookeeper_id or zookeeper_id
         other.name = other.name or name
 
-    _assume_more_masters(by_address, by_role[Role.MASTER], draft)
+    _assume_more_masters(by_address, flags_by_role[Role.MASTER], draft)
     for other in by_address.values():
         name_in_hosts_file = next(
             (name for survey in surveys.values() if (name := _look_up_in_hosts_file(survey, other.address))), ""
         )
+        # The `address` may really be a host name, which can then serve as the name too.
         name = other.name or name_in_hosts_file or ("" if _is_address(other.address) else other.address)
         other.name = name if name and name not in draft.hosts else free_name(set(draft.hosts))
+
         keys: dict[str, object] = {
             "address": other.address,
             "roles": tuple(role for role in Role if role in other.roles),
@@ -236,7 +244,7 @@ def _guess_zookeeper_id(draft: Draft, other: Other) -> int:
 
 
 def _find_mentioned_hosts(
-    surveys: Mapping[str, Survey], by_role: Mapping[Role, Mapping[str, Mapping[str, str]]]
+    surveys: Mapping[str, Survey], flags_by_role: Mapping[Role, Mapping[str, Mapping[str, str]]]
 ) -> Iterator[tuple[str, Role, int | None, str]]:
     """Yield (address, role, ZooKeeper id or None, name or "") for each host that the surveyed hosts refer to.
 
@@ -244,8 +252,8 @@ def _find_mentioned_hosts(
     Mesos' scripts start a cluster, and the zk:// addresses in flags.
     """
     for survey in surveys.values():
-        for number, peer in zookeeper.find_peers(survey).items():
-            yield peer.address.strip("[]"), Role.ZOOKEEPER, number, ""
+        for server_id, peer in zookeeper.find_peers(survey).items():
+            yield peer.address.strip("[]"), Role.ZOOKEEPER, server_id, ""
         for address, name in survey.agents.items():
             yield address, Role.AGENT, None, name
         for path, content in survey.files.items():
@@ -255,11 +263,14 @@ def _find_mentioned_hosts(
                     if address := line.partition("#")[0].strip():
                         yield address, role, None, ""
 
-    for flags_by_host in by_role.values():
+    for flags_by_host in flags_by_role.values():
         for host, program_flags in flags_by_host.items():
             zk_address = mesos.parse_zk_url(mesos.url_of(surveys[host], program_flags))
-            for server in zk_address.servers if zk_address else ():
-                yield server.rpartition(":")[0].strip("[]") or server, Role.ZOOKEEPER, None, ""
+            if not zk_address:
+                continue
+            for server in zk_address.servers:
+                address_without_port = server.rpartition(":")[0].strip("[]") or server
+                yield address_without_port, Role.ZOOKEEPER, None, ""
 
 
 def _assume_more_masters(others: Mapping[str, Other], masters: Mapping[str, Mapping[str, str]], draft: Draft) -> None:
@@ -268,11 +279,13 @@ def _assume_more_masters(others: Mapping[str, Other], masters: Mapping[str, Mapp
     Masters usually run on the same hosts as ZooKeeper. `masters` has the flags of each surveyed master.
     """
     quorum = max((int(flags["quorum"]) for flags in masters.values() if flags.get("quorum", "").isdecimal()), default=1)
-    count = len(masters) + sum(Role.MASTER in other.roles for other in others.values())
+    expected_masters = 2 * quorum - 1
+    master_count = len(masters) + sum(Role.MASTER in other.roles for other in others.values())
+
     for other in others.values():
-        if count < 2 * quorum - 1 and Role.ZOOKEEPER in other.roles and Role.MASTER not in other.roles:
+        if master_count < expected_masters and Role.ZOOKEEPER in other.roles and Role.MASTER not in other.roles:
             other.roles.add(Role.MASTER)
-            count += 1
+            master_count += 1
             draft.remark(
                 other.address, "there must be more masters, so it is assumed to be one: correct that if it is not"
             )
@@ -289,12 +302,12 @@ def _look_up_in_hosts_file(survey: Survey, address: str) -> str:
 
 def _draft_settings(
     surveys: Mapping[str, Survey],
-    by_role: Mapping[Role, dict[str, Mapping[str, str]]],
+    flags_by_role: Mapping[Role, dict[str, Mapping[str, str]]],
     name: str | None,
     draft: Draft,
 ) -> None:
     """Set the cluster's name and its settings for the proxy, SELinux, ZooKeeper, Mesos and Marathon in the draft."""
-    masters, agents, marathons = (by_role[role] for role in PROGRAMS)
+    masters, agents, marathons = (flags_by_role[role] for role in PROGRAMS)
     name_on_masters = next((flags["cluster"] for flags in masters.values() if flags.get("cluster")), "")
     draft.values["name"] = name or _parse_cluster_name(name_on_masters) or "mesos"
 
@@ -342,14 +355,18 @@ def _draft_selinux(surveys: Mapping[str, Survey], draft: Draft) -> None:
 
 
 def _draft_hosts_file(
-    hosts: Sequence[Read], agents: Mapping[str, Mapping[str, str]], registered: Mapping[str, str], draft: Draft
+    hosts: Sequence[Read],
+    agents: Mapping[str, Mapping[str, str]],
+    agent_names_by_address: Mapping[str, str],
+    draft: Draft,
 ) -> None:
     """Set `hosts_file: false` if all agents are registered under IP addresses instead of names.
 
     If mesosctl wrote host names into /etc/hosts, these agents would register under those names instead.
     """
     names = [
-        registered.get(str(draft.hosts[host]["address"])) or flags.get("hostname", "") for host, flags in agents.items()
+        agent_names_by_address.get(str(draft.hosts[host]["address"])) or flags.get("hostname", "")
+        for host, flags in agents.items()
     ]
     if names and all(map(_is_address, names)):
         draft.values["hosts_file"] = False

@@ -61,14 +61,14 @@ class Draft:
                 hosts.append(where)
         return [f"{list_some(hosts, 'hosts')}: {what}" if hosts else what for what, hosts in groups.items()]
 
-    def set(self, place: Place, value: Any) -> None:
+    def set(self, key_path: Place, value: Any) -> None:
         """Set a key, unless the value is that key's default."""
-        if find_default(place) == value:
+        if find_default(key_path) == value:
             return
         section = self.values
-        for name in place[:-1]:
+        for name in key_path[:-1]:
             section = section.setdefault(name, {})
-        section[place[-1]] = value
+        section[key_path[-1]] = value
 
     def refer_to_secret(self, variable: str, what: str) -> str:
         """Record a secret that the operator must provide in a variable, and return the reference for the inventory.
@@ -78,7 +78,7 @@ class Draft:
         self.secrets.setdefault(variable, NeededSecret(variable, what))
         return f"env:{variable}"
 
-    def choose_common_settings(self, by_host: Mapping[str, Mapping[str, str]], what: str) -> dict[str, str]:
+    def choose_common_settings(self, by_host: Mapping[str, Mapping[str, str]], source: str) -> dict[str, str]:
         """Return for each setting the value that most hosts have, and add a remark for each host that differs.
 
         A setting that most hosts lack is left out. `source` is the service or file that has the settings, as the
@@ -96,7 +96,7 @@ class Draft:
                 if value != common:
                     # A remark must not show a secret value.
                     difference = f"another {name}" if is_secret else _describe_difference(name, value, common)
-                    self.remark(host, f"{what} has {difference}; the inventory has one value for all hosts")
+                    self.remark(host, f"{source} has {difference}; the inventory has one value for all hosts")
         return agreed
 
 
@@ -107,27 +107,27 @@ def _describe_difference(name: str, value: str | None, common: str | None) -> st
     return f"{here}, the others have {elsewhere}"
 
 
-def find_default(place: Place) -> Any:
+def find_default(key_path: Place) -> Any:
     """Return the default of a key, or None if it has none or there is no such key."""
-    section = _find_section(place[:-1])
-    return section.keys[place[-1]].default if section and place[-1] in section.keys else None
+    section = _find_section(key_path[:-1])
+    return section.keys[key_path[-1]].default if section and key_path[-1] in section.keys else None
 
 
-def keys_of(place: Place) -> list[str]:
+def keys_of(key_path: Place) -> list[str]:
     """Return the keys of a section in the order of the documentation.
 
     The list is empty for a mapping whose keys the user chooses, such as `flags`.
     """
-    section = _find_section(place)
+    section = _find_section(key_path)
     return list(section.keys) if section else []
 
 
-def _find_section(place: Place) -> Section | None:
+def _find_section(key_path: Place) -> Section | None:
     """Return the declaration of the inventory's section at this path, or None if the path does not lead to a
     section.
     """
     section = INVENTORY
-    for name in place:
+    for name in key_path:
         key = section.keys.get(name)
         if key is None or not isinstance(key.kind, Section):
             return None

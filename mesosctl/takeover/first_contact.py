@@ -22,19 +22,19 @@ from mesosctl.transport.host_key_scan import State, list_stored_keys, scan, stor
 from mesosctl.transport.ssh import SshTransport
 
 
-def store_keys(cluster: DeclaredCluster, unread: Collection[str]) -> list[str]:
+def store_keys(cluster: DeclaredCluster, unsurveyed: Collection[str]) -> list[str]:
     """Copy the SSH host keys that the user or this machine already trusts into the cluster's own known_hosts file.
 
     `hosts trust` does the same. The keys must be in that file, because mesosctl installs them on the hosts from there.
     The hosts in `unsurveyed` are not contacted. Return the names of the hosts whose keys are not known.
     """
-    findings = scan(cluster, [host for host in cluster.hosts if host.name not in unread])
+    scans = scan(cluster, [host for host in cluster.hosts if host.name not in unsurveyed])
     # A `pinned` key is in the cluster's file already.
-    store(cluster, [finding for finding in findings if finding.state is State.KNOWN and not finding.pinned])
+    store(cluster, [result for result in scans if result.state is State.KNOWN and not result.pinned])
 
-    others = list_stored_keys(cluster, [host for host in cluster.hosts if host.name in unread])
-    unknown = [finding.host for finding in findings if finding.state is not State.KNOWN]
-    return [*unknown, *(finding.host for finding in others if not finding.stored)]
+    unsurveyed_keys = list_stored_keys(cluster, [host for host in cluster.hosts if host.name in unsurveyed])
+    unknown = [result.host for result in scans if result.state is not State.KNOWN]
+    return [*unknown, *(result.host for result in unsurveyed_keys if not result.stored)]
 
 
 def make_provisional_cluster(name: str, hosts: Sequence[GivenHost], key_file: Path | None, path: Path) -> Cluster:

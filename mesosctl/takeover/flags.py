@@ -73,16 +73,17 @@ def find_flags(survey: Survey, program: str) -> dict[str, str] | None:
                 # Packages create these folders on every host, so they count only if the program starts at boot.
                 is_configured = is_configured or survey.starts_at_boot(program)
                 name, value = path.removeprefix(folder), content.strip()
-                kind, _, item = name.partition("/")
-                # A subfolder has one file for each attribute or resource.
+                subfolder, _, item = name.partition("/")
                 if item:
-                    configured[kind] = ";".join(filter(None, (configured.get(kind), f"{item}:{value}")))
+                    # A subfolder has one file for each attribute or resource. They are joined as `a:1;b:2`.
+                    configured[subfolder] = ";".join(filter(None, (configured.get(subfolder), f"{item}:{value}")))
                 else:
-                    configured |= _parse_arguments(
-                        [f"--{name[1:]}"] if name.startswith("?") else [f"--{name}={value}"], program
-                    )
+                    is_switch = name.startswith("?")
+                    argument = f"--{name[1:]}" if is_switch else f"--{name}={value}"
+                    configured |= _parse_arguments([argument], program)
 
-    if is_configured and program != "marathon" and not {"zk", "master"} & configured.keys():
+    has_zookeeper_address = "zk" in configured or "master" in configured
+    if is_configured and program != "marathon" and not has_zookeeper_address:
         # Mesosphere's start script reads the ZooKeeper address from this file.
         url = survey.files.get("/etc/mesos/zk", "").strip()
         if url:
@@ -92,18 +93,23 @@ def find_flags(survey: Survey, program: str) -> dict[str, str] | None:
 
 def _parse_variables(environment: Mapping[str, str], program: str) -> dict[str, str]:
     """Return the flags that a program's environment variables set, such as `work_dir` for MESOS_WORK_DIR."""
-    prefix, values = PREFIX[program], {}
+    prefix = PREFIX[program]
+    is_mesos = program != "marathon"
+    flags: dict[str, str] = {}
+
     for flag, variable in SHORT.items():
-        if variable in environment and program != "marathon":
-            values[flag] = environment[variable]
+        if is_mesos and variable in environment:
+            flags[flag] = environment[variable]
+
     for name, value in environment.items():
-        if name in MESOSPHERE and program != "marathon":
-            values[MESOSPHERE[name]] = value
+        if is_mesos and name in MESOSPHERE:
+            flags[MESOSPHERE[name]] = value
         if name.startswith(prefix) and name.removeprefix(prefix).lower() not in NO_FLAGS:
-            values[name.removeprefix(prefix).lower()] = value
-        elif name in LIBPROCESS and program != "marathon":
-            values[name] = value
-    return values
+            flags[name.removeprefix(prefix).lower()] = value
+        elif is_mesos and name in LIBPROCESS:
+            # These variables of libprocess have no flag. The inventory lists them among the flags, by their own names.
+            flags[name] = value
+    return flags
 
 
 def _parse_arguments(arguments: Sequence[str], program: str) -> dict[str, str]:
@@ -133,15 +139,15 @@ def _parse_arguments(arguments: Sequence[str], program: str) -> dict[str, str]:
 
 def _read_shell_variables(text: str) -> dict[str, str]:
     """Return the variables that a shell file sets, as far as that can be told without running it."""
-    lines: list[str] = []
+    assignments: list[str] = []
     for line in text.splitlines():
         try:
             words = shlex.split(line, comments=True)
         except ValueError:
             continue
-        lines += _find_assignments(words)
+        assignments += _find_assignments(words)
 
-    assigned = parse_variables(lines)
+    assigned = parse_variables(assignments)
     # Expand the references to other variables of the file.
     for name, value in assigned.items():
         assigned[name] = re.sub(r"\$\{?(\w+)\}?", lambda match: assigned.get(match[1], match[0]), value)

@@ -27,44 +27,58 @@ Line = tuple[Place, str]
 """The path of the key that a line sets, and the line. The path is empty for a comment or a blank line."""
 
 
-def format_draft(draft: Draft, others: Sequence[Other], path: Path) -> str:
+def format_draft(draft: Draft, unsurveyed_hosts: Sequence[Other], path: Path) -> str:
     """Return the text of a valid inventory. `path` is the file for which it is meant.
 
     The text is validated. A key that causes an error is removed from the draft, with a remark that says why, until no
     error remains. Raise MesosctlError if the error is in a key that cannot be left out.
     """
     while True:
-        lines = list(_format_lines(draft, others))
+        lines = list(_format_lines(draft, unsurveyed_hosts))
         content = "\n".join(line for _, line in lines) + "\n"
         errors = read_bytes(content.encode(), path, require_secrets=False).errors
         if not errors:
             return content + _format_remarks(draft)
 
-        place = lines[errors[0].line - 1][0] if 0 < errors[0].line <= len(lines) else ()
-        is_essential = len(place) < 2 or (place[0] == "hosts" and place[2:] in ((), ("address",), ("roles",)))
-        if is_essential:
+        error = errors[0]
+        key_path: Place = ()
+        if 0 < error.line <= len(lines):
+            key_path, _ = lines[error.line - 1]
+        if _is_essential(key_path):
             raise MesosctlError(
-                f"these hosts do not yield a valid inventory: {errors[0].message}",
+                f"these hosts do not yield a valid inventory: {error.message}",
                 fix="list all hosts of the cluster: mesosctl init --from HOST...",
             )
 
-        expected = f", expected {errors[0].expected}" if errors[0].expected else ""
-        draft.remark("", f"{'.'.join(place)} cannot be taken over from the hosts: {errors[0].message}{expected}")
-        _remove_key(draft, place)
+        expected = f", expected {error.expected}" if error.expected else ""
+        draft.remark("", f"{'.'.join(key_path)} cannot be taken over from the hosts: {error.message}{expected}")
+        _remove_key(draft, key_path)
 
 
-def _remove_key(draft: Draft, place: Place) -> None:
-    section: Any = draft.hosts if place[0] == "hosts" else draft.values
-    for name in place[1:-1] if place[0] == "hosts" else place[:-1]:
+def _is_essential(key_path: Place) -> bool:
+    """Return whether a key cannot be left out: a top-level key, a whole host, or a host's address or roles."""
+    if len(key_path) < 2:
+        return True
+    section, _host_name, *path_within_host = key_path
+    return section == "hosts" and path_within_host in ([], ["address"], ["roles"])
+
+
+def _remove_key(draft: Draft, key_path: Place) -> None:
+    section: Any = draft.values
+    if key_path[0] == "hosts":
+        section = draft.hosts
+        key_path = key_path[1:]
+
+    for name in key_path[:-1]:
         section = section[name]
-    del section[place[-1]]
+    del section[key_path[-1]]
 
 
-def _format_lines(draft: Draft, others: Sequence[Other]) -> Iterator[Line]:
+def _format_lines(draft: Draft, unsurveyed_hosts: Sequence[Other]) -> Iterator[Line]:
     """Yield the lines of the inventory, with the top-level keys in the order of the documentation."""
     yield from (((), f"# {line}") for line in HEAD.splitlines())
     values = {**draft.values, "hosts": draft.hosts}
-    unread = {other.name for other in others}
+    unsurveyed_names = {host.name for host in unsurveyed_hosts}
 
     for key in INVENTORY.keys.values():
         value = values.get(key.name)
@@ -72,31 +86,31 @@ def _format_lines(draft: Draft, others: Sequence[Other]) -> Iterator[Line]:
             continue
 
         yield (), ""
-        yield from (((), line) for line in format_comment(key.doc, ""))
+        yield from (((), line) for line in format_comment(key.doc, indent=""))
         if key.name != "hosts":
-            yield from _format_key((key.name,), value, "")
+            yield from _format_key((key.name,), value, indent="")
             continue
 
         yield ("hosts",), "hosts:"
         for name, keys in draft.hosts.items():
-            if name in unread:
+            if name in unsurveyed_names:
                 yield (), "  # Not read: its roles are what the other hosts say."
-            yield from _format_key(("hosts", name), keys, "  ")
+            yield from _format_key(("hosts", name), keys, indent="  ")
 
 
-def _format_key(place: Place, value: Any, indent: str) -> Iterator[Line]:
+def _format_key(key_path: Place, value: Any, indent: str) -> Iterator[Line]:
     """Yield the lines of one key. The keys of a section are in the order of the documentation, and unknown ones
     last.
     """
     if not isinstance(value, Mapping):
-        yield place, f"{indent}{format_flow(place[-1])}: {format_flow(value)}"
+        yield key_path, f"{indent}{format_flow(key_path[-1])}: {format_flow(value)}"
         return
-    yield place, f"{indent}{format_flow(place[-1])}:"
-    documented = keys_of(place)
-    for name, item in sorted(
-        value.items(), key=lambda entry: documented.index(entry[0]) if entry[0] in documented else len(documented)
-    ):
-        yield from _format_key((*place, name), item, indent + "  ")
+    yield key_path, f"{indent}{format_flow(key_path[-1])}:"
+
+    documented = keys_of(key_path)
+    names = sorted(value, key=lambda name: documented.index(name) if name in documented else len(documented))
+    for name in names:
+        yield from _format_key((*key_path, name), value[name], indent + "  ")
 
 
 def _format_remarks(draft: Draft) -> str:
@@ -105,6 +119,6 @@ def _format_remarks(draft: Draft) -> str:
         return ""
     lines = ["", "# What the hosts have, and this inventory does not say:"]
     for remark in draft.grouped:
-        first, *rest = format_comment(remark, "")
-        lines += [f"# - {first[2:]}", *(f"#   {line[2:]}" for line in rest)]
+        first, *rest = (line.removeprefix("# ") for line in format_comment(remark, indent=""))
+        lines += [f"# - {first}", *(f"#   {line}" for line in rest)]
     return "\n".join(lines) + "\n"

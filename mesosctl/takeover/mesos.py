@@ -45,7 +45,13 @@ def parse_zk_url(url: str) -> Election | None:
     match = re.fullmatch(r"zk://(?:([^/@:]*)(?::([^/@]*))?@)?([^/@]+)(/.*)?", url.strip())
     if not match:
         return None
-    return Election(tuple(match[3].split(",")), (match[4] or "/").rstrip("/") or "/", match[1] or "", bool(match[2]))
+    username, password, servers, path = match.groups()
+    return Election(
+        servers=tuple(servers.split(",")),
+        path=(path or "/").rstrip("/") or "/",
+        username=username or "",
+        has_password=bool(password),
+    )
 
 
 def url_of(survey: Survey, flags: Mapping[str, str]) -> str:
@@ -58,9 +64,13 @@ def draft_masters(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -
     """Set the keys below `mesos` that follow from the masters' flags. A quorum that is the default is left out."""
     agreed = draft.choose_common_settings(_select_usable_flags(by_host, "mesos-master", draft), "mesos-master")
     _draft_zk_path(agreed.pop("zk", ""), surveys, by_host, ("mesos", "zk_path"), draft)
+
     quorum = agreed.pop("quorum", "")
-    if quorum and quorum != str(sum(Role.MASTER in keys["roles"] for keys in draft.hosts.values()) // 2 + 1):
+    master_count = sum(Role.MASTER in keys["roles"] for keys in draft.hosts.values())
+    default_quorum = master_count // 2 + 1
+    if quorum and quorum != str(default_quorum):
         draft.set(("mesos", "quorum"), to_int_if_numeric(quorum))
+
     _draft_flags(agreed, OWNED_MASTER, ("mesos", "master", "flags"), draft)
 
 
@@ -75,20 +85,21 @@ def draft_agents(by_host: Flags, draft: Draft) -> None:
 
     for name in ("attributes", "resources"):
         text_by_host = {host: flags.pop(name, "") for host, flags in usable_flags.items()}
-        pairs = {host: _parse_pairs(text, name, host, draft) for host, text in text_by_host.items()}
-        covers_all_agents = 1 < len(pairs) == agent_count
-        if covers_all_agents and len({tuple(values.items()) for values in pairs.values()}) == 1:
-            draft.set(("mesos", "agent", name), next(iter(pairs.values())))
+        values_by_host = {host: _parse_pairs(text, name, host, draft) for host, text in text_by_host.items()}
+        covers_all_agents = 1 < len(values_by_host) == agent_count
+        distinct_values = {tuple(values.items()) for values in values_by_host.values()}
+        if covers_all_agents and len(distinct_values) == 1:
+            draft.set(("mesos", "agent", name), next(iter(values_by_host.values())))
             continue
-        for host, values in pairs.items():
+        for host, values in values_by_host.items():
             if values:
                 draft.hosts[host][name] = values
 
     agreed = draft.choose_common_settings(usable_flags, "mesos-agent")
     # mesosctl derives this flag from the hosts' roles.
     agreed.pop("master", None)
-    words = [word.strip() for word in agreed.pop("containerizers").split(",")]
-    draft.set(("mesos", "agent", "containerizers"), tuple(words))
+    containerizers = [word.strip() for word in agreed.pop("containerizers").split(",")]
+    draft.set(("mesos", "agent", "containerizers"), tuple(containerizers))
     _draft_flags(agreed, OWNED_AGENT, ("mesos", "agent", "flags"), draft)
 
 
@@ -125,7 +136,7 @@ def draft_marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft)
 
 
 def _draft_zk_path(
-    url: str, surveys: Mapping[str, Survey], by_host: Flags, place: tuple[str, ...], draft: Draft
+    url: str, surveys: Mapping[str, Survey], by_host: Flags, key_path: tuple[str, ...], draft: Draft
 ) -> None:
     """Set the key at `key_path` to the path of a zk:// address, and `zookeeper.credentials` if the address has a
     user.
@@ -135,10 +146,10 @@ def _draft_zk_path(
     zk_address = parse_zk_url(url_of(surveys[host], {"zk": url}))
     if not zk_address:
         if url:
-            draft.remark("", f"{'.'.join(place)}: the address of ZooKeeper cannot be read")
+            draft.remark("", f"{'.'.join(key_path)}: the address of ZooKeeper cannot be read")
         return
 
-    draft.set(place, zk_address.path)
+    draft.set(key_path, zk_address.path)
     if zk_address.username:
         password = draft.refer_to_secret(
             "ZK_PASSWORD", f"the password of ZooKeeper's user {zk_address.username}, as on {host}"
@@ -160,9 +171,13 @@ def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str
     for host, flags in by_host.items():
         chosen[host] = dict(DEFAULTS[program])
         for name, value in flags.items():
+            # Older releases of Mesos have "slave" instead of "agent" in the names of flags.
             flag = name if name in known_flags or name.startswith("LIBPROCESS_") else name.replace("slave", "agent")
-            if flag in OF_HOST or (flag not in known_flags and not flag.startswith("LIBPROCESS_")):
+            is_known = flag in known_flags or flag.startswith("LIBPROCESS_")
+            if flag in OF_HOST or not is_known:
                 continue
+
+            # A password in the address of ZooKeeper is handled by `_draft_zk_path`.
             if flag not in ("zk", "master") and holds_secret(flag, value):
                 draft.remark(host, f"{program} has a secret in its flag {flag}: put it in a file and refer to that")
                 continue
@@ -170,18 +185,20 @@ def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str
     return chosen
 
 
-def _draft_flags(agreed: Mapping[str, str], owned: Mapping[str, str], free: tuple[str, ...], draft: Draft) -> None:
+def _draft_flags(
+    agreed: Mapping[str, str], owned: Mapping[str, str], flags_path: tuple[str, ...], draft: Draft
+) -> None:
     """Set each flag in the draft, either as its own inventory key or in the mapping of flags at `flags_path`.
 
     `owned` has the flags that mesosctl sets itself, each with the setting that it is derived from, such as
     `mesos.master.port`. Such a flag is dropped unless that setting is a key below `mesos`.
     """
     for name, value in agreed.items():
-        place = owned.get(name, "")
-        if place.startswith("mesos."):
-            draft.set(tuple(place.split(".")), to_int_if_numeric(value))
-        elif not place:
-            draft.set((*free, name), to_int_if_numeric(value))
+        setting = owned.get(name, "")
+        if setting.startswith("mesos."):
+            draft.set(tuple(setting.split(".")), to_int_if_numeric(value))
+        elif not setting:
+            draft.set((*flags_path, name), to_int_if_numeric(value))
 
 
 def _parse_pairs(text: str, kind: str, host: str, draft: Draft) -> dict[str, Any]:

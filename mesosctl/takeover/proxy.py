@@ -64,7 +64,11 @@ def _set_switches(tools_in_use: set[str], draft: Draft, *, sudo_keeps_proxy: boo
     is_in_use[sudo.TOOL.switch] = sudo_keeps_proxy
 
     defaults = ProxyTools()
-    switches = {switch: is_on for switch, is_on in is_in_use.items() if not (is_on and getattr(defaults, switch))}
+    switches: dict[str, bool] = {}
+    for switch, is_on in is_in_use.items():
+        is_already_on = is_on and getattr(defaults, switch)
+        if not is_already_on:
+            switches[switch] = is_on
     if switches:
         draft.values["proxy"]["tools"] = switches
 
@@ -103,8 +107,8 @@ def _find_settings(survey: Survey) -> Iterator[FoundSetting]:
             continue
 
         switch, takeover = owner
-        text = "\n".join(line for line in content.splitlines() if not re.match(r"\s*(#|;|//)", line))
-        for kind, value in takeover.find_settings(path, text):
+        without_comments = "\n".join(line for line in content.splitlines() if not re.match(r"\s*(#|;|//)", line))
+        for kind, value in takeover.find_settings(path, without_comments):
             yield FoundSetting(switch, kind, value if kind == "no" else _normalize_address(value))
 
 
@@ -132,15 +136,19 @@ def _set_login(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSettin
     A password is not written. The inventory refers to a variable for it instead.
     """
     for address in chosen.values():
-        if match := re.search(r"://([^:@/]*)(:.*)?@", address):
-            draft.values["proxy"]["username"] = match[1]
-            if match[2]:
-                host = next(
-                    host for host, settings in by_host.items() if any(setting.value == address for setting in settings)
-                )
-                what = f"the password of {match[1]} at the proxy, as on {host}"
-                draft.values["proxy"]["password"] = draft.refer_to_secret("PROXY_PASSWORD", what)
-            return
+        match = re.search(r"://([^:@/]*)(:.*)?@", address)
+        if not match:
+            continue
+
+        username, has_password = match[1], bool(match[2])
+        draft.values["proxy"]["username"] = username
+        if has_password:
+            host = next(
+                host for host, settings in by_host.items() if any(setting.value == address for setting in settings)
+            )
+            what = f"the password of {username} at the proxy, as on {host}"
+            draft.values["proxy"]["password"] = draft.refer_to_secret("PROXY_PASSWORD", what)
+        return
 
 
 def _set_exceptions(lists: list[str], draft: Draft) -> None:
@@ -164,8 +172,8 @@ def _set_exceptions(lists: list[str], draft: Draft) -> None:
         elif word not in cluster_hosts and word not in hosts:
             hosts.append(word)
 
-    chosen = {name: tuple(dict.fromkeys(values)) for name, values in by_kind.items() if values}
+    no_proxy = {name: tuple(dict.fromkeys(values)) for name, values in by_kind.items() if values}
     if tuple(hosts) != NoProxy().hosts:
-        chosen["hosts"] = tuple(hosts)
-    if chosen:
-        draft.values["proxy"]["no_proxy"] = chosen
+        no_proxy["hosts"] = tuple(hosts)
+    if no_proxy:
+        draft.values["proxy"]["no_proxy"] = no_proxy

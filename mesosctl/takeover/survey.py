@@ -81,8 +81,9 @@ class Survey:
         """Return the host's name and addresses, and the other names that its own /etc/hosts has for those addresses."""
         all_names = {self.hostname, self.hostname.partition(".")[0], *self.addresses}
         for line in self.files.get("/etc/hosts", "").splitlines():
-            address, *names = [*line.partition("#")[0].split(), ""]
-            all_names |= {name for name in names if name and address in self.addresses}
+            words = line.partition("#")[0].split()
+            if words and words[0] in self.addresses:
+                all_names.update(words[1:])
         return all_names
 
 
@@ -91,9 +92,8 @@ def collect_surveys(run: Run) -> dict[str, Survey]:
 
     `run` has the SSH connections. A host that fails is recorded in the run's report, and has no survey.
     """
-    return {
-        host: parse_survey(answer) for host, answer in ask(run, "survey", lambda host: make_survey_script()).items()
-    }
+    answers = ask(run, "survey", lambda host: make_survey_script())
+    return {host: parse_survey(answer) for host, answer in answers.items()}
 
 
 def make_survey_script(root: str = "") -> str:
@@ -143,7 +143,8 @@ def _decode_base64(text: str) -> str:
 
 def _parse_process(text: str) -> FoundProcess:
     """Parse the script's line for a process. `-` stands for an empty field, and the last two fields are base64."""
-    _, program, unit, user, executable, arguments, environment = [*text.split(" "), ""][:7]
+    # The extra "" stands in for an empty environment, which leaves the line one field short.
+    _pid, program, unit, user, executable, arguments, environment = [*text.split(" "), ""][:7]
     return FoundProcess(
         program=program,
         unit=unit.strip("-"),

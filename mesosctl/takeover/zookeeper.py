@@ -52,8 +52,9 @@ def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
     _draft_peer_ports(surveys, draft)
 
     agreed = draft.choose_common_settings(by_host, "zoo.cfg")
-    admin_port, has_admin_server = agreed.pop("admin.serverPort", "8080"), agreed.pop("admin.enableServer", "")
-    if has_admin_server == "true" and admin_port != "0":
+    admin_port = agreed.pop("admin.serverPort", "8080")
+    has_admin_server = agreed.pop("admin.enableServer", "") == "true"
+    if has_admin_server and admin_port != "0":
         draft.set(("zookeeper", "admin_port"), to_int_if_numeric(admin_port))
 
     for name, value in agreed.items():
@@ -82,15 +83,15 @@ def _draft_setting(name: str, value: str, draft: Draft) -> None:
     """Put a setting of zoo.cfg at its key in the inventory, or add a remark that says why it has no key."""
     # For a setting that mesosctl writes itself, `source` is the inventory key that it comes from. If there is no such
     # key, it is a phrase such as "the hosts with the role zookeeper".
-    place = OWNED_ZOOKEEPER.get(name, "")
+    source = OWNED_ZOOKEEPER.get(name, "")
     if name == "4lw.commands.whitelist":
         draft.set(("zookeeper", "commands"), tuple(word.strip() for word in value.split(",")))
-    elif place.startswith("zookeeper."):
-        draft.set(tuple(place.split(".")), value.rstrip("/") if value.startswith("/") else to_int_if_numeric(value))
+    elif source.startswith("zookeeper."):
+        draft.set(tuple(source.split(".")), value.rstrip("/") if value.startswith("/") else to_int_if_numeric(value))
     elif holds_secret(name, value):
         draft.remark("", f"zoo.cfg has a secret in {name}: write it to a file, and name that with {name}Path")
-    elif place:
-        draft.remark("", f"{name}={value}: the servers follow from {place}")
+    elif source:
+        draft.remark("", f"{name}={value}: the servers follow from {source}")
     else:
         draft.set(("zookeeper", "settings", name), to_int_if_numeric(value))
 
@@ -114,22 +115,26 @@ def _draft_process_settings(surveys: Mapping[str, Survey], draft: Draft) -> None
     by_host: dict[str, dict[str, str]] = {}
     for host, survey in surveys.items():
         process = survey.process("zookeeper")
-        words = process.arguments if process else ()
-        host_settings = by_host[host] = {}
-        if owner := process.user if process else survey.zookeeper and survey.zookeeper.owner:
-            host_settings["user"] = owner
+        arguments = process.arguments if process else ()
+        host_settings: dict[str, str] = {}
+        by_host[host] = host_settings
 
-        for word in words:
-            if word.startswith("-Dzookeeper.log.dir=/"):
-                host_settings["log_dir"] = word.partition("=")[2].rstrip("/")
-            if match := re.search(r"/zookeeper-([0-9]+\.[0-9]+\.[0-9]+)\.jar", word):
+        data_owner = survey.zookeeper.owner if survey.zookeeper else ""
+        if user := process.user if process else data_owner:
+            host_settings["user"] = user
+
+        for argument in arguments:
+            if argument.startswith("-Dzookeeper.log.dir=/"):
+                host_settings["log_dir"] = argument.partition("=")[2].rstrip("/")
+            if match := re.search(r"/zookeeper-([0-9]+\.[0-9]+\.[0-9]+)\.jar", argument):
                 what = (
                     f"ZooKeeper {match[1]} runs from a release: bootstrap will install the OS package in its place, "
                     "unless "
                 )
                 draft.remark(host, f"{what}zookeeper.tarball names that release")
-            if match := re.fullmatch(r"-Xmx([0-9]+)([mMgG])", word):
-                host_settings["heap"] = str(int(match[1]) * (1024 if match[2] in "gG" else 1))
+            if match := re.fullmatch(r"-Xmx([0-9]+)([mMgG])", argument):
+                megabytes_per_unit = 1024 if match[2] in "gG" else 1
+                host_settings["heap"] = str(int(match[1]) * megabytes_per_unit)
 
     for name, value in draft.choose_common_settings(by_host, "ZooKeeper").items():
         draft.set(("zookeeper", name), to_int_if_numeric(value))
