@@ -37,25 +37,27 @@ FUNCTIONS: Mapping[Call.Type, Function] = {
     **reads.FUNCTIONS,
     **nested.FUNCTIONS,
 }
-"""The handler for each type of call. Each module of this package contributes its own table `FUNCTIONS`."""
+"""The handler for each type of call: those that masters have too, and those of this package's other modules."""
 STREAMING: Mapping[Call.Type, Streaming] = {**nested.STREAMING}
 """The handlers of calls whose request or response is a stream. No other call may be streamed."""
 EXECUTOR_CALLS = {*nested.FUNCTIONS, *nested.STREAMING}
-"""The calls that executors may make with their tokens."""
+"""The calls that executors may make with their tokens. All of them concern nested containers."""
 _CALLS_WITH_OPTIONAL_ARGUMENTS = frozenset({Call.Type.GET_CONTAINERS, Call.Type.PRUNE_IMAGES})
 
 
 class AgentOperatorApi:
     def __init__(self, context: AgentContext) -> None:
         self._context = context
+        # Lets clients that ask for the same large response share the work of building it.
         self._shared = SharedResponses()
 
     def routes(self) -> list[web.RouteDef]:
         return [web.post("/api/v1", self.handle)]
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
-        """Decode, authorize and validate a call, and return its handler's response. Raises Refusal for an HTTP
-        error.
+        """Decode, authorize and validate a call, and return its handler's response.
+
+        Raises Refusal, which the server turns into an HTTP error.
         """
         headers = request.headers
         media = agent_media(
@@ -69,16 +71,19 @@ class AgentOperatorApi:
         if call is None:
             raise Refusal(400, "Received EOF while reading request body")
 
+        # Put the call into the request's entry of the audit log, and refuse it if the caller lacks the permission.
         admit_call(request, call, call.type)
         if problem := find_call_problem(call, call.type, _CALLS_WITH_OPTIONAL_ARGUMENTS):
             raise Refusal(400, f"Failed to validate agent::Call: {problem}")
 
         context = self._context.for_request(request)
+        # Only the token of an executor has a container id.
         is_executor = bool(context.caller and context.caller.container_id)
         if is_executor and call.type not in EXECUTOR_CALLS:
             raise Refusal(403, "403 Forbidden.")
         if call.type in EXECUTOR_CALLS and (is_executor or context.caller is None):
-            # Do not audit these calls as changes: the default executor makes them for every check of a task.
+            # The default executor makes these calls for every check of a task, and without a token if authentication is
+            # off. So tell the audit log that they are not changes, and it records them only if they are refused.
             describe(request, changes=False)
 
         if streaming := STREAMING.get(call.type) if call.type else None:
@@ -96,6 +101,7 @@ class AgentOperatorApi:
 
 async def _read_calls(request: web.Request, media: AgentMedia) -> AsyncIterator[Call]:
     """Yield the single call of a request, or each call if the body is a stream. Raises DecodeError and Refusal."""
+    # Only a stream has the header Message-Content-Type.
     if media.message_content is None:
         yield await read_message(request, Call, media.content)
         return

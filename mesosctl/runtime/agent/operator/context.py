@@ -38,11 +38,13 @@ class AgentContext:
     clock: Clock
     nested: NestedContainers
     usage: Usage
+    """A function that reads the resource usage of executors' containers."""
     docker_sessions: DockerSessions | None = None
     """None if the Docker containerizer is not enabled."""
     permit: Permit = ANYTHING
-    """What the caller may do."""
+    """What the caller may do. The default allows everything, and `for_request` replaces it."""
     caller: Principal | None = None
+    """The authenticated user or executor. None if the request is not authenticated."""
 
     @property
     def visible(self) -> Agent:
@@ -60,6 +62,7 @@ class Exchange:
 
     request: web.Request
     media: AgentMedia
+    """The encodings (JSON, protobuf or RecordIO) of the request and of the response."""
     rest: AsyncIterator[Call]
     """The calls that follow the first one. Empty if the request is not a stream."""
 
@@ -69,7 +72,7 @@ Answer = Response | int
 Function = Callable[[AgentContext, Call], Answer | Awaitable[Answer]]
 """The handler of an ordinary call. It raises Refusal for an HTTP error.
 
-The call has been validated, so the field with its arguments is set, unless its type needs none.
+The call has been validated, so the field with its arguments is set, unless this type of call has no arguments.
 """
 Streaming = Callable[[AgentContext, Call, Exchange], Awaitable[web.StreamResponse]]
 """The handler of a call whose request or response is a stream."""

@@ -1,9 +1,12 @@
 """Handles the calls of the agent's operator API that launch, wait for, kill, remove and attach to containers.
 
 A nested container runs within another container, and a standalone container has no parent. A session is a nested
-container that lasts only as long as its client stays connected, as for `mesos task exec`. The handlers check the
-caller's permissions, leave the work to `agent/nested/`, and turn its errors into HTTP errors (`Refusal`). The tables at
-the end of the file map call types to handlers.
+container that lasts only as long as its client stays connected, as for `mesos task exec`. A container's "switchboard"
+relays its input and output to the clients that attach to it.
+
+The handlers check the caller's permissions, leave the work to `agent/nested/`, and turn its errors into HTTP errors
+(`Refusal`). A handler that returns a number answers with that HTTP status and no body. The tables at the end of the
+file map call types to handlers.
 """
 
 from __future__ import annotations
@@ -57,6 +60,7 @@ async def _start_container(context: AgentContext, launch: LaunchCall | None, *, 
     check_launch(context.agent, context.permit, context.caller, launch.container_id, launch.command, action)
 
     command, container = launch.command or CommandInfo(), launch.container
+    # A caller who is not an administrator may enter only certain tasks, and only as the task's own user.
     if context.permit.is_limited:
         user = context.nested.user_in(launch.container_id)
         check_entry(context.agent, context.permit, launch.container_id, user)
@@ -93,7 +97,7 @@ def _find_docker_sessions(context: AgentContext, container_id: ContainerID) -> D
 
 
 def _find_manager(context: AgentContext, container_id: ContainerID) -> NestedContainers | DockerSessions:
-    """Return the object that manages a container: `DockerSessions` for its sessions, otherwise `NestedContainers`."""
+    """Return `DockerSessions` if the container is a session in a Docker container, and otherwise `NestedContainers`."""
     docker = context.docker_sessions
     return docker if docker and docker.has(container_id) else context.nested
 
@@ -187,6 +191,7 @@ async def _handle_attach_input(context: AgentContext, call: Call, exchange: Exch
     if switchboard.input_taken:
         raise Refusal(409, "Multiple input connections are not allowed")
     switchboard.input_taken = True
+    # Write the audit entry now, because the stream may stay open for long.
     log_now(exchange.request)
 
     reading = asyncio.create_task(_read_input(switchboard, exchange))
@@ -228,6 +233,7 @@ def _authorize(context: AgentContext, container_id: ContainerID, action: str, st
     For a standalone container, the action `standalone` is checked instead, if it is given.
     """
     check_container(context.agent, context.permit, context.caller, container_id, action, standalone)
+    # A caller who is not an administrator must also be allowed to run commands in the container's task.
     if context.permit.is_limited:
         check_entry(context.agent, context.permit, container_id, context.nested.user_in(container_id))
 
@@ -255,6 +261,7 @@ def _find_attachable(
 async def _send_output(context: AgentContext, container_id: ContainerID, exchange: Exchange) -> web.StreamResponse:
     """Stream a container's output as RecordIO records, with heartbeats, until it exits or the client disconnects."""
     switchboard, _ = _find_attachable(context, container_id)
+    # Write the audit entry now, because the stream may stay open for long.
     log_now(exchange.request)
 
     media = exchange.media

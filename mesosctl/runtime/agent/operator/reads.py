@@ -1,7 +1,8 @@
 """Handles the read-only calls of the agent's operator API: GET_STATE, GET_TASKS, GET_CONTAINERS and so on.
 
 The handlers convert the agent's records of frameworks, executors and tasks into the response messages of Mesos. A
-response lists only what the caller is allowed to see. `FUNCTIONS`, at the end, maps call types to handlers.
+response lists only what the caller is allowed to see: `context.visible` is the agent with everything else hidden.
+`FUNCTIONS`, at the end, maps call types to handlers.
 """
 
 from __future__ import annotations
@@ -85,6 +86,7 @@ async def _list_nested_containers(context: AgentContext, options: Call.GetContai
 
     now = context.clock.now()
     usage_by_pid = await asyncio.to_thread(read_process_usage, [nested.pid for nested in containers])
+    # A container whose process has exited meanwhile gets empty statistics. All get the same timestamp.
     return [
         _Container(
             container_id=nested.id,
@@ -149,7 +151,10 @@ def _build_executors(agent: Agent) -> Response.GetExecutors:
 
 
 def _build_tasks(agent: Agent) -> Response.GetTasks:
-    """Return the agent's tasks, grouped by stage. Only live executors contribute queued and launched tasks."""
+    """Return the agent's tasks, grouped by stage. Only live executors contribute queued and launched tasks.
+
+    A task is "terminated" once it has exited, and "completed" once its last status update has been acknowledged.
+    """
     live_executors, all_executors = (
         list(_iter_live_executors(agent)),
         [*_iter_live_executors(agent), *_iter_terminated_executors(agent)],
@@ -197,6 +202,7 @@ def _build_task(task: TaskRecord, executor: ExecutorRecord) -> Task:
         state=task.state,
         resources=task.info.resources,
         statuses=task.statuses,
+        # `told` is the status that the message reports as the last one sent to the framework.
         told=task.statuses[-1] if task.statuses else None,
     )
 

@@ -79,15 +79,15 @@ class RecoveredRun:
     executor: ExecutorInfo
     container_id: str
     run: RunInfo
+    """The container's sandbox directory, user and launch time."""
     forked: Forked | None
     """The executor's process. None if no pid was checkpointed."""
     completed: bool
     tasks: list[RecoveredTask]
     changed: float
-    """When the run's checkpoint last changed, in seconds since the epoch. For a completed run, that is when it
-    ended.
-    """
+    """When the run's checkpoint last changed, in seconds since the epoch. For a completed run, this is its end."""
     address: ExecutorAddress | None = None
+    """Where to reach an executor that uses the libmesos driver. None for one that uses the HTTP API."""
 
 
 @dataclass
@@ -106,9 +106,9 @@ class RecoveredState:
     resources: tuple[Resource, ...]
     """The checkpointed reservations and persistent volumes."""
     rebooted: bool
-    """Whether the host has been rebooted since then. If so, no executor is running any more."""
+    """Whether the host has been rebooted since the previous agent started. If so, no executor is running any more."""
     starts: int = 0
-    """How many agents ran on this work directory before."""
+    """How often an agent has started on this work directory before."""
     errors: int = 0
     """How many checkpoints could not be read."""
 
@@ -126,8 +126,8 @@ def read_checkpoints(
     meta = Path(work_dir, META)
     reader = _CheckpointReader(meta, strict, completed)
 
-    # The file that counts starts also holds the format version. It is read first, so that the data of a later release
-    # are refused without being touched.
+    # The file that counts starts also holds the format version. It is read first, so that data written by a later
+    # release of the agent are refused without being touched.
     starts = reader.read_start_count()
 
     boot_id = boot_id or _BOOT_ID.read_text().strip()
@@ -136,6 +136,7 @@ def read_checkpoints(
     rebooted = previous_boot_id != boot_id
     write_durably(meta / STARTS, b"%d" % (starts + 1))
 
+    # `LATEST` is a symbolic link to the folder of the previous agent's id.
     agent_folder = meta / LATEST
     # The checkpoint files lag behind the journal. Without a replay, the newest tasks would be unknown and get killed.
     if agent_folder.exists():
@@ -144,7 +145,7 @@ def read_checkpoints(
         except JournalError as error:
             reader.report_unreadable(str(error))
 
-    # The boot id is written last, so that the next start still detects the reboot if this one fails before.
+    # The boot id is written last. If this start fails before this point, the next start still detects the reboot.
     if rebooted or not boot_id_file.exists():
         if rebooted:
             log.info("This host was rebooted: its previous tasks are gone")
@@ -228,7 +229,10 @@ class _UnreadableError(Exception):
 
 
 class _CheckpointReader:
-    """Reads the files below `meta`. An unreadable one raises RecoveryError if `strict`, and is counted otherwise."""
+    """Reads the files below `meta`. An unreadable one raises RecoveryError if `strict`, and is counted otherwise.
+
+    `completed` is the number of completed runs to read for each framework, or None for all.
+    """
 
     def __init__(self, meta: Path, strict: bool, completed: int | None) -> None:
         self._meta = meta
@@ -353,12 +357,13 @@ def _read_updates(path: Path) -> list[Update | Acknowledgement]:
 
     content = path.read_bytes()
     complete_length = content.rfind(b"\n") + 1
-    # The next record would be appended to the fragment, and make the file unreadable.
+    # Otherwise the next record would be appended to the incomplete line, and make the file unreadable.
     if complete_length < len(content):
         log.warning("%s: the last record is truncated", path)
         with path.open("r+b") as file:
             file.truncate(complete_length)
 
+    # The piece after the last newline is empty.
     lines = content[:complete_length].split(b"\n")[:-1]
     try:
         return [decoder.decode(line) for line in lines]

@@ -32,12 +32,13 @@ def keep_detected_resources(
 ) -> AgentInfo:
     """Return `current` with the auto-detected resources set back to their amounts in `previous`.
 
-    A resource is auto-detected if `resources_flag`, the value of `--resources`, does not list it. Running tasks hold
-    the previous amounts, even if the host has changed since. With the policy `additive`, a resource that has grown gets
-    its new amount.
+    A resource is auto-detected if `resources_flag`, the value of `--resources`, does not list it. The previous amounts
+    are kept because running tasks may be using them, even if the host has changed since. With the policy `additive`, a
+    resource that has grown gets its new amount.
     """
     before, now = Resources.from_messages(previous.resources), Resources.from_messages(current.resources)
     configured_names = Resources.parse(resources_flag or "").names()
+    # Begin with the configured resources, and add each detected one below.
     kept = now.filter(lambda kind: kind.name in configured_names)
 
     for name in now.names():
@@ -122,6 +123,7 @@ def _check_additive_policy(previous: AgentInfo, current: AgentInfo) -> str | Non
     if previous.domain and previous.domain != current.domain:
         return f"{prefix}Domain changed from {_to_json(previous.domain)} to {_to_json(current.domain)}"
 
+    # A `kind` is everything about a resource but its amount, such as its name, role and disk.
     current_amounts = dict(Resources.from_messages(current.resources).items())
     for kind, amount in Resources.from_messages(previous.resources).items():
         if kind not in current_amounts:
@@ -150,6 +152,7 @@ def _check_attribute(before: Attribute, now: Attribute | None) -> str | None:
     if now.type is not before.type:
         return f"Type of attribute '{before.name}' changed from {before.type} to {now.type}"
     if before.type is Value.Type.RANGES and before.ranges and now.ranges:
+        # As for sets, `>=` means "contains".
         if _to_ranges(now.ranges) >= _to_ranges(before.ranges):
             return None
         return f"Previous value of ranges attribute '{before.name}' not included in current {_to_json(now)}"

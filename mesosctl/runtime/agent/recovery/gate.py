@@ -19,12 +19,12 @@ class RecoveryGate:
     """Answers requests with 503 until `open` is called, except those for health, version, metrics and the like.
 
     Requests to the operator API (`/api/v1`) are delayed instead. The default executor uses that API to wait for its
-    tasks to exit. An executor of an earlier release may still be running, and would mistake a 503 for the exit of its
-    task.
+    tasks to exit. An executor that an earlier release of the agent started may still be running, and would mistake a
+    503 for the exit of its task.
     """
 
     def __init__(self, prefix: str) -> None:
-        """`prefix` is an optional prefix of all paths, which is ignored when they are matched."""
+        """`prefix`, such as "/slave(1)", may stand before any path. It is ignored when paths are matched."""
         self._opened = asyncio.Event()
         self._prefix = prefix
 
@@ -40,8 +40,8 @@ class RecoveryGate:
             if self._opened.is_set() or path.startswith(_ALWAYS_OPEN_PATHS):
                 return await handler(request)
 
-            # Executors retry until the gate opens. Do not audit that as a change: the caller has not been
-            # authenticated, and nothing was attempted.
+            # Executors retry until the gate opens. Tell the audit log that these requests are not changes: the caller
+            # has not been authenticated, and nothing was attempted.
             describe(request, changes=False)
             raise Refusal(503, "Agent has not finished recovery")
 

@@ -23,10 +23,12 @@ log = logging.getLogger(__name__)
 
 
 def fill_in_missing_pids(recovered: RecoveredState) -> None:
-    """Find and record the pids of executors that were started too shortly before the agent exited to be checkpointed.
+    """Find the pids that are missing from the checkpoints, and set them in `recovered`.
 
-    Such an executor is recognized as the session leader that runs in its sandbox.
+    A pid is missing if the agent exited right after it started an executor. Such an executor is recognized as the
+    session leader that runs in its sandbox.
     """
+    # A run is one container of an executor. `run.forked` is its first process, and `run.run` has its sandbox.
     runs = [run for framework in recovered.frameworks for run in framework.runs if not run.completed and not run.forked]
     if not runs or recovered.rebooted:
         return
@@ -40,7 +42,10 @@ def fill_in_missing_pids(recovered: RecoveredState) -> None:
 
 
 def kill_orphans(work_dir: str, adopted: Iterable[str]) -> None:
-    """Kill all processes in the sandboxes of this work directory, except in the sandbox directories `adopted`."""
+    """Kill all processes in the sandboxes of this work directory, except those of the recovered executors.
+
+    `adopted` are the sandbox directories of these executors.
+    """
     prefix = f"{Path(work_dir, 'slaves')}/"
     kept = set(adopted)
     for process, directory in iter_sandboxed_processes():
@@ -65,6 +70,7 @@ def _find_sandbox(pid: int) -> str | None:
         return directory
 
     arguments = folder.joinpath("cmdline").read_bytes().split(b"\0")
+    # `MODULE` is the fork server's Python module, and `OLD_MODULE` was its name in an earlier release.
     is_from_fork_server = MODULE.encode() in arguments or OLD_MODULE.encode() in arguments
     if is_from_fork_server:
         return str(folder.joinpath("cwd").readlink())

@@ -1,7 +1,7 @@
 """Decides whether a starting agent keeps the id and the tasks of the agent that last used its work directory.
 
-It compares its flags with what that agent checkpointed. `--reconfiguration_policy` defines which changes are
-compatible (see `compatibility`).
+The starting agent compares its flags with what the previous agent checkpointed. `--reconfiguration_policy` defines
+which changes are compatible (see `compatibility`). Its default, `any`, accepts nearly every change.
 
     no previous agent                     register as a new agent
     compatible flags                      keep the id, and also the tasks unless the host was rebooted
@@ -37,6 +37,7 @@ from mesosctl.runtime.resources import Resources, ResourcesError, apply_checkpoi
 
 log = logging.getLogger(__name__)
 
+# The values of `--recover`: keep the running executors, kill them and exit, or stop them gracefully and exit.
 RECONNECT, CLEANUP, SHUTDOWN = "reconnect", "cleanup", "shutdown"
 MAX_REREGISTRATION_SECONDS = 15.0
 _ADVICE = (
@@ -85,7 +86,7 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
         forget_agent_id(flags.work_dir)
         return replace(recovered, info=None, frameworks=[])
     if problem:
-        # A new agent would kill the running tasks as orphans.
+        # Registering as a new agent instead would kill the running tasks as orphans.
         raise RecoveryError(f"{problem}\n{_ADVICE}")
 
     # An executor whose pid was not checkpointed yet would otherwise count as never started, and be killed.
@@ -98,6 +99,9 @@ def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
 
     That disk may be unmounted, and a database would then find its volume empty.
     """
+    # A `kind` is everything about a resource but its amount. `kind.disk` is None except on an additional disk.
+    # `strip_claims` turns the volumes back into the plain disk space that they were made from, so that they can be
+    # compared with the agent's resources.
     disks = {kind.disk for kind, _ in Resources.from_messages(info.resources).items()}
     volumes = strip_claims(Resources.from_messages(recovered.resources).persistent_volumes())
     if lost := volumes.filter(lambda kind: kind.disk is not None and kind.disk not in disks):
