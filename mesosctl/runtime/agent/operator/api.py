@@ -86,17 +86,18 @@ class AgentOperatorApi:
             # off. So tell the audit log that they are not changes, and it records them only if they are refused.
             describe(request, changes=False)
 
-        if streaming := STREAMING.get(call.type) if call.type else None:
-            return await streaming(context, call, Exchange(request, media, calls))
+        streaming_handler = STREAMING.get(call.type) if call.type else None
+        if streaming_handler:
+            return await streaming_handler(context, call, Exchange(request, media, rest=calls))
 
         if media.content is MediaType.RECORDIO:
             raise Refusal(415, f"Streaming 'Content-Type' {media.content} is not supported for {call.type} call")
         if media.accept is MediaType.RECORDIO:
             raise Refusal(406, f"Streaming 'Accept' {media.accept} is not supported for {call.type} call")
-        function = FUNCTIONS.get(call.type) if call.type else None
-        if call.type is None or function is None:
+        handler = FUNCTIONS.get(call.type) if call.type else None
+        if call.type is None or handler is None:
             raise not_implemented()
-        return await respond_to_call(request, partial(function, context, call), media.accept, call.type, self._shared)
+        return await respond_to_call(request, partial(handler, context, call), media.accept, call.type, self._shared)
 
 
 async def _read_calls(request: web.Request, media: AgentMedia) -> AsyncIterator[Call]:

@@ -50,7 +50,9 @@ LaunchCall = Call.LaunchNestedContainer | Call.LaunchContainer | Call.LaunchNest
 
 
 async def _handle_launch(context: AgentContext, call: Call) -> Answer:
-    return 200 if await _start_container(context, call.launch_nested_container or call.launch_container) else 202
+    """Start a container. As in Mesos, the answer is 202 if the container already exists."""
+    is_new = await _start_container(context, call.launch_nested_container or call.launch_container)
+    return 200 if is_new else 202
 
 
 async def _start_container(context: AgentContext, launch: LaunchCall | None, *, session: bool = False) -> bool:
@@ -85,12 +87,12 @@ def _find_docker_sessions(context: AgentContext, container_id: ContainerID) -> D
     Raises LaunchError if it would, but the agent has no Docker containerizer.
     """
     framework_and_executor = context.agent.registry.find_container(root_of(container_id).value)
-    if (
-        container_id.parent is None
-        or framework_and_executor is None
-        or not runs_in_docker(framework_and_executor[1].info.container)
-    ):
+    if container_id.parent is None or framework_and_executor is None:
         return None
+    _, executor = framework_and_executor
+    if not runs_in_docker(executor.info.container):
+        return None
+
     if context.docker_sessions is None:
         raise LaunchError("This agent has no docker containerizer")
     return context.docker_sessions
@@ -156,8 +158,9 @@ async def _handle_session(context: AgentContext, call: Call, exchange: Exchange)
     launch = call.launch_nested_container_session
     assert launch is not None
     # Record the app and the container in the request's audit entry.
-    if running := context.agent.registry.find_container(root_of(launch.container_id).value):
-        describe(exchange.request, target=f"{app_of(running[1]) or running[1].id} {name_of(launch.container_id)}")
+    if framework_and_executor := context.agent.registry.find_container(root_of(launch.container_id).value):
+        _, executor = framework_and_executor
+        describe(exchange.request, target=f"{app_of(executor) or executor.id} {name_of(launch.container_id)}")
 
     if not await _start_container(context, launch, session=True):
         return empty_response(202)

@@ -67,10 +67,11 @@ async def get_containers(context: AgentContext, call: Call) -> Response:
     """List the executors' containers with their resource usage, and on request the nested and standalone ones."""
     options = call.get_containers or Call.GetContainers()
     visible_executors = list(_iter_visible_executors(context))
-    executor_containers = map(
-        _describe_executor_container, visible_executors, await collect_statistics(visible_executors, context.usage)
-    )
-    listing = Response.GetContainers((*executor_containers, *await _list_nested_containers(context, options)))
+    statistics = await collect_statistics(visible_executors, context.usage)
+    executor_containers = list(map(_describe_executor_container, visible_executors, statistics))
+    nested_containers = await _list_nested_containers(context, options)
+
+    listing = Response.GetContainers((*executor_containers, *nested_containers))
     return Response(type=_Type.GET_CONTAINERS, get_containers=listing)
 
 
@@ -155,10 +156,8 @@ def _build_tasks(agent: Agent) -> Response.GetTasks:
 
     A task is "terminated" once it has exited, and "completed" once its last status update has been acknowledged.
     """
-    live_executors, all_executors = (
-        list(_iter_live_executors(agent)),
-        [*_iter_live_executors(agent), *_iter_terminated_executors(agent)],
-    )
+    live_executors = list(_iter_live_executors(agent))
+    all_executors = [*_iter_live_executors(agent), *_iter_terminated_executors(agent)]
     return Response.GetTasks(
         queued_tasks=_list_task_messages(live_executors, lambda executor: executor.queued.values()),
         launched_tasks=_list_task_messages(live_executors, lambda executor: executor.launched.values()),
@@ -170,10 +169,12 @@ def _build_tasks(agent: Agent) -> Response.GetTasks:
 def _list_task_messages(
     executors: Iterable[ExecutorRecord], tasks_of: Callable[[ExecutorRecord], Iterable[TaskRecord]]
 ) -> tuple[Task, ...]:
-    """Return a message for each task that `tasks_of` selects from each executor."""
-    return make_lazy_list(
-        lambda pair: _build_task(*pair), ((task, executor) for executor in executors for task in tasks_of(executor))
-    )
+    """Return a message for each task that `tasks_of` selects from each executor.
+
+    The list is lazy: a message is built only when the response is encoded.
+    """
+    tasks_with_executors = ((task, executor) for executor in executors for task in tasks_of(executor))
+    return make_lazy_list(lambda pair: _build_task(*pair), tasks_with_executors)
 
 
 def _build_state(agent: Agent) -> Response.GetState:

@@ -279,12 +279,12 @@ class _CheckpointReader:
                 continue
             yield RecoveredFramework(info, list(self._read_runs(framework_folder)))
 
-    def _read_runs(self, framework: Path) -> Iterator[RecoveredRun]:
+    def _read_runs(self, framework_folder: Path) -> Iterator[RecoveredRun]:
         """Yield all of a framework's runs that have not completed, and then the newest of the completed ones."""
         live: list[Path] = []
         ended: list[tuple[float, Path]] = []
-        for executor in _list_subfolders(framework / "executors"):
-            for run in _list_subfolders(executor / "runs"):
+        for executor_folder in _list_subfolders(framework_folder / "executors"):
+            for run in _list_subfolders(executor_folder / "runs"):
                 if os.path.exists(run / SENTINEL):
                     ended.append((os.stat(run).st_mtime, run))
                 else:
@@ -299,16 +299,18 @@ class _CheckpointReader:
     def _read_run(self, folder: Path, *, completed: bool) -> Iterator[RecoveredRun]:
         """Read one run. Yields nothing if it cannot be read."""
         try:
-            address = folder / LIBPROCESS_PID
+            # The folder is executors/EXECUTOR_ID/runs/CONTAINER_ID.
+            executor_folder = folder.parents[1]
+            address_file = folder / LIBPROCESS_PID
             yield RecoveredRun(
-                executor=_decode(folder.parents[1] / EXECUTOR_INFO, ExecutorInfo),
+                executor=_decode(executor_folder / EXECUTOR_INFO, ExecutorInfo),
                 container_id=folder.name,
                 run=_decode(folder / RUN_INFO, RunInfo),
                 forked=_decode(folder / FORKED_PID, Forked) if folder.joinpath(FORKED_PID).exists() else None,
                 completed=completed,
                 tasks=list(self._read_tasks(folder)),
                 changed=folder.stat().st_mtime,
-                address=_decode(address, ExecutorAddress) if address.exists() else None,
+                address=_decode(address_file, ExecutorAddress) if address_file.exists() else None,
             )
         except _UnreadableError as error:
             self.report_unreadable(str(error))

@@ -36,31 +36,36 @@ def keep_detected_resources(
     are kept because running tasks may be using them, even if the host has changed since. With the policy `additive`, a
     resource that has grown gets its new amount.
     """
-    before, now = Resources.from_messages(previous.resources), Resources.from_messages(current.resources)
+    previous_resources, current_resources = (
+        Resources.from_messages(previous.resources),
+        Resources.from_messages(current.resources),
+    )
     configured_names = Resources.parse(resources_flag or "").names()
     # Begin with the configured resources, and add each detected one below.
-    kept = now.filter(lambda kind: kind.name in configured_names)
+    result = current_resources.filter(lambda kind: kind.name in configured_names)
 
-    for name in now.names():
+    for name in current_resources.names():
         if name in configured_names:
             continue
-        old, new = before.select_by_name(name), now.select_by_name(name)
-        may_use_new_amount = not old or old == new or (policy == ADDITIVE and new.contains(old))
+        old_amount, new_amount = previous_resources.select_by_name(name), current_resources.select_by_name(name)
+        may_use_new_amount = (
+            not old_amount or old_amount == new_amount or (policy == ADDITIVE and new_amount.contains(old_amount))
+        )
         if may_use_new_amount:
-            kept += new
+            result += new_amount
             continue
 
         log.warning(
             "This host now has %s. The agent keeps the %s that it registered with; %s",
-            new,
-            old,
+            new_amount,
+            old_amount,
             f"--reconfiguration_policy={ADDITIVE} would offer the added resources"
-            if new.contains(old)
+            if new_amount.contains(old_amount)
             else "without --reconfiguration_policy it would offer less",
         )
-        kept += old
+        result += old_amount
 
-    return msgspec.structs.replace(current, resources=kept.to_messages())
+    return msgspec.structs.replace(current, resources=result.to_messages())
 
 
 def find_incompatibility(policy: str, previous: AgentInfo, current: AgentInfo) -> str | None:
@@ -85,8 +90,8 @@ def _check_equal_policy(previous: AgentInfo, current: AgentInfo) -> str | None:
         if before[name] != now[name]
     ]
     if _encode_attributes(previous) != _encode_attributes(current):
-        names = (_to_json(attributes_view(info.attributes)) for info in (previous, current))
-        changes.append(f"attributes: {' -> '.join(names)}")
+        old_and_new = (_to_json(attributes_view(info.attributes)) for info in (previous, current))
+        changes.append(f"attributes: {' -> '.join(old_and_new)}")
     if _check_additive_policy(previous, current) is None:
         changes.append(
             f"Start with --reconfiguration_policy={ADDITIVE} to keep the agent's id; that policy allows this change."

@@ -29,15 +29,17 @@ def fill_in_missing_pids(recovered: RecoveredState) -> None:
     session leader that runs in its sandbox.
     """
     # A run is one container of an executor. `run.forked` is its first process, and `run.run` has its sandbox.
-    runs = [run for framework in recovered.frameworks for run in framework.runs if not run.completed and not run.forked]
-    if not runs or recovered.rebooted:
+    runs_without_pid = [
+        run for framework in recovered.frameworks for run in framework.runs if not run.completed and not run.forked
+    ]
+    if not runs_without_pid or recovered.rebooted:
         return
 
-    leaders = {
+    leader_by_sandbox = {
         directory: process.pid for process, directory in iter_sandboxed_processes() if process.pid == process.session
     }
-    for run in runs:
-        if pid := leaders.get(run.run.directory):
+    for run in runs_without_pid:
+        if pid := leader_by_sandbox.get(run.run.directory):
             run.forked = Forked(pid, start_time(pid))
 
 
