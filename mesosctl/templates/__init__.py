@@ -27,8 +27,9 @@ FOLDER = Path(__file__).parent
 def render(path: str, record: NamedTuple | None = None, /, **values: Hashable) -> str:
     """Render the template of a file, given by its path below the templates' folder without `.j2`.
 
-    The template sees the keywords, and the fields of `record`, which suits values that several templates share. Results
-    are cached, so pass tuples instead of lists and dicts. Raises Unquotable if a value does not fit the file's format.
+    The template's variables are the keyword arguments and the fields of `shared_values`. That named tuple is meant for
+    values that several templates need. Results are cached, so pass tuples instead of lists and dicts. Raises Unquotable
+    if a value does not fit the file's format.
     """
     fields = record._asdict() if record else {}
     return _load_template(path.removeprefix("/")).render(**fields, **values)

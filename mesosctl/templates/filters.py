@@ -82,6 +82,8 @@ def properties(value: str) -> Quoted:
     """Escape a value for a Java properties file, which is read as ISO 8859-1."""
     text = _refuse_control_characters(value).replace("\\", "\\\\")
     text = re.sub(r"^ ", r"\\ ", text)
+
+    # Characters beyond ASCII are written as escapes of their UTF-16 code units.
     utf16 = text.encode("utf-16-be", "surrogatepass")
     units = (int.from_bytes(utf16[offset : offset + 2], "big") for offset in range(0, len(utf16), 2))
     return Quoted("".join(chr(unit) if unit < 0x7F else f"\\u{unit:04x}" for unit in units))

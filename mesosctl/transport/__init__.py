@@ -1,20 +1,22 @@
-"""Connects the control machine, where mesosctl runs, to the cluster: by SSH to hosts, and by HTTP to their programs.
+"""Connects the control machine, where mesosctl runs, to the cluster: by SSH to hosts, and by HTTP to their services.
 
-A caller writes `connection = transport.connect(host)`, and then `connection.run(program, …)`. These modules do the
-work, in this order:
+A caller writes `connection = transport.connect(host)`, and then `connection.run(program, …)`. Both a "program" and a
+"script" are sh code. A program is sent on the shell's standard input. A script is part of the command line, so that its
+standard input is free for data. These modules do the work, in this order:
 
 1. `endpoint` completes the inventory's SSH settings from the OpenSSH client configuration (`ssh_config`).
 2. `sockets` opens a TCP connection, or starts a ProxyCommand.
 3. `algorithms` negotiates the ciphers, and `host_keys` checks the server's key against the stored keys, which
    `host_key_scan` collects.
 4. `login` tries private keys, the SSH agent and passwords. `prompted_login` and `prompts` ask for missing ones.
-5. `session` runs one command on the connection. `sudo` runs it as root, and `shell` runs several programs in it.
+5. `session` runs one command on the connection. `sudo` makes that command run as root, and `shell` uses one such
+   command to run several programs.
 
 `ssh` puts these steps together, and `ssh_errors` explains their failures. `http` is separate from them. `route`
 decides whether an HTTP connection is direct, or goes through an SSH `tunnel` on a host.
 
-The engine uses only the protocols `Transport` and `Connection` below. This module imports neither Fabric nor Paramiko,
-so that commands which need no connection start quickly.
+`mesosctl.engine` uses only the protocols `Transport` and `Connection` below. This module imports neither Fabric nor
+Paramiko, so that commands which need no connection start quickly.
 """
 
 from __future__ import annotations
@@ -73,10 +75,9 @@ class Connection(Protocol):
         """End the shared login session, so that the next program gets the host's current limits and environment."""
 
     def put(self, source: BinaryIO, path: str, *, timeout: float) -> None:
-        """Copy a stream to a file on the host, owned by root with mode 0600. It is written under a temporary name
-        first.
+        """Copy a stream to a file on the host, owned by root with mode 0600.
 
-        The temporary file is in the same folder.
+        The file is first written under a temporary name in the same folder.
         """
 
     def download(self, script: str) -> Generator[bytes, None, Completed]:
@@ -95,7 +96,7 @@ class Connection(Protocol):
 
 
 class Transport(Protocol):
-    """Opens connections to hosts. All threads of a run share one transport."""
+    """Opens connections to hosts. Several threads may share one transport."""
 
     def connect(self, host: Host) -> Connection:
         """Connect, verify the host key, and log in. Raises TransportError."""

@@ -42,11 +42,13 @@ class NoCommonAlgorithm(IncompatiblePeer):
 
 
 class NegotiatingTransport(Transport):
-    """A Paramiko transport that knows Curve25519's standard name, can prefer host certificates, and explains
-    failures.
+    """A Paramiko transport with a more capable negotiation.
+
+    It knows Curve25519's standard name, can prefer host certificates, and explains why a negotiation has failed.
     """
 
     _kex_info = Transport._kex_info | {CURVE: Transport._kex_info[OLDER_CURVE]}  # type: ignore[attr-defined]
+    # Paramiko's order of preference, with the standard name inserted before the older one.
     _preferred_kex = tuple(
         name
         for known in Transport._preferred_kex  # type: ignore[attr-defined]
@@ -57,6 +59,7 @@ class NegotiatingTransport(Transport):
 
     @property
     def preferred_keys(self) -> tuple[str, ...]:
+        """The host key algorithms. Those for certificates come first if `certificates_first` is set, and else last."""
         names = super().preferred_keys
         return tuple(sorted(names, key=lambda name: name.endswith(CERTIFICATE) != self.certificates_first))
 

@@ -43,6 +43,9 @@ class SshEndpoint:
     identities: tuple[SshIdentity, ...]
     password: Secret | None
     host_keys: tuple[str, ...]
+    """The server's public keys as `type base64`, if the inventory pins them or `mesosctl hosts trust` has stored
+    them.
+    """
     timeout: float
     """The time limit in seconds for the TCP connection, and for each silence during the login."""
     jump: SshEndpoint | None = None
@@ -60,7 +63,7 @@ class SshEndpoint:
     known_hosts: tuple[Path, ...] = ()
     """The known_hosts files that the OpenSSH configuration lists."""
     passphrase: Secret | None = None
-    """The passphrase for the user's default keys."""
+    """The passphrase for the `DEFAULT_KEYS`."""
 
 
 class Endpoints:
@@ -153,8 +156,8 @@ class Endpoints:
     ) -> SshEndpoint:
         """Combine the inventory's settings `ssh` with the OpenSSH settings `configured` into an endpoint.
 
-        The inventory wins wherever it differs from its default. A ProxyCommand is ignored if there is a `jump`, or if
-        `direct` is true because the inventory sets `ssh.jump` itself.
+        The inventory wins wherever it differs from its default. `direct` is true if the inventory sets `ssh.jump` at
+        all, even to "none". In that case, and whenever there is a `jump`, a ProxyCommand is ignored.
         """
         default = Ssh()
         keys = (ssh.key.expanduser(),) if ssh.key else configured.identity_files
@@ -187,8 +190,8 @@ class Endpoints:
             return Settings(hostname=address)
 
         port = None if ssh.port == default.port else ssh.port
-        # If the inventory sets no user, let the configuration choose one. If it does not, but has `Match user` blocks,
-        # it must be evaluated again with our default user.
+        # If the inventory sets no user, let the configuration choose one. If the configuration chooses none either, but
+        # has `Match user` blocks (`by_user`), it must be evaluated again with our default user.
         if ssh.user == default.user:
             configured = configuration.find_settings(address, port=port, host=host)
             if configured.user or not configuration.by_user:
@@ -210,6 +213,7 @@ class Endpoints:
 
 def get_ssh_destination(host: Host) -> tuple[str, Ssh]:
     """Return the name or address that one would pass to `ssh` for this host, and the host's SSH settings."""
+    # `host.entry` is the name or address by which the inventory lists the host.
     address, port = _split_port(host.ssh.address or host.entry)
     return address, replace(host.ssh, port=port) if port else host.ssh
 

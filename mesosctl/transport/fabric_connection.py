@@ -19,8 +19,8 @@ FabricConfig = fabric.Config
 class FabricConnection(fabric.Connection):  # type: ignore[misc]
     """A Fabric connection that has a time limit behind a bastion, and sets its attributes directly.
 
-    Invoke's own `__setattr__` is slow: it calls `dir` on every assignment to see whether the name is a configuration
-    key.
+    Fabric builds on the library Invoke, whose `__setattr__` is slow: it calls `dir` on every assignment to see whether
+    the name is a configuration key.
     """
 
     __setattr__ = object.__setattr__

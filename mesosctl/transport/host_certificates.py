@@ -23,6 +23,7 @@ def find_certificate_flaw(blob: bytes, name: str, authorities: Collection[bytes]
     `revoked` are revoked keys. Like `blob`, they are in SSH's binary format.
     """
     try:
+        # The library expects the text form `type base64`. The type is the blob's first field.
         certificate = serialization.load_ssh_public_identity(Message(blob).get_binary() + b" " + base64.b64encode(blob))
         if not isinstance(certificate, serialization.SSHCertificate):
             return "is a plain key"

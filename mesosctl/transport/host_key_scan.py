@@ -1,9 +1,9 @@
 """Fetches the SSH host keys of a cluster's hosts, and stores trusted keys in the cluster's own known_hosts file.
 
-A scan asks each host for its key without logging in, and returns a `HostKeyScan` (a "finding") for each server. To
-reach a host behind a bastion, it must log in to the bastion. If the bastion's key is unknown, the scan logs in with SSH
-keys only, never with a password. It then reports that bastion as unknown like any other server, so the user can confirm
-all keys at once. A bastion whose key has changed is refused.
+A scan asks each host for its key without logging in, and returns a `HostKeyScan` (a "finding") for each server, that
+is, for each host and each bastion. To reach a host behind a bastion, the scan must log in to the bastion. If the
+bastion's key is unknown, the scan logs in with SSH keys only, never with a password. It then reports that bastion as
+unknown like any other server, so the user can confirm all keys at once. A bastion whose key has changed is refused.
 """
 
 from __future__ import annotations
@@ -76,12 +76,14 @@ def scan(cluster: DeclaredCluster, hosts: Sequence[Host], *, parallel: int = 32)
 
     scans = [*scanner.found.values(), *(finding for finding in failed if finding)]
     order = {host.name: number for number, host in enumerate(hosts)}
+    # Bastions are not in `order`, so -1 puts them first.
     return sorted(scans, key=lambda finding: order.get(finding.host, -1))
 
 
 def list_stored_keys(cluster: DeclaredCluster, hosts: Sequence[Host]) -> list[HostKeyScan]:
-    """Return the stored keys of the hosts and their bastions. Nothing is contacted, so each state is KNOWN or
-    UNKNOWN.
+    """Return the stored keys of the hosts and their bastions.
+
+    Nothing is contacted, so each state is KNOWN or UNKNOWN.
     """
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
     by_address: dict[tuple[str, int], HostKeyScan] = {}
@@ -145,7 +147,8 @@ def _make_finding(
     endpoint: SshEndpoint, host: Host, state: State, stored: StoredKeys, key: HostKey | None = None
 ) -> HostKeyScan:
     names = [(endpoint.address, endpoint.port)]
-    # Also use the inventory's own address, because ssh_config may have translated it into another one.
+    # Also use the address by which the inventory lists the host (`entry`), because ssh_config may have translated that
+    # address into another one.
     if not endpoint.bastion:
         names.append((host.entry, host.ssh.port))
     return HostKeyScan(
@@ -210,7 +213,10 @@ def _is_already_stored(known: KnownHosts, finding: HostKeyScan) -> bool:
 
 
 def _remove_names_from_line(line: str, removed_names: Container[str]) -> str:
-    """Return a known_hosts line without the `removed_names` and without hashed names, or "" if no name is left."""
+    """Return a known_hosts line without the `removed_names`, or "" if no name is left.
+
+    Hashed names, which begin with `|1|`, are removed too.
+    """
     names, _, key = line.partition(" ")
     remaining_names = [
         name for name in names.split(",") if name.lower() not in removed_names and not name.startswith("|1|")

@@ -59,6 +59,8 @@ def parse_key(text: str, source: str) -> HostKey | None:
         blob = base64.b64decode(fields[1], validate=True)
     except ValueError:
         return None
+
+    # The blob begins with the key's type, preceded by its length in four bytes. That type must match the text's.
     length = int.from_bytes(blob[:4], "big")
     if blob[4 : 4 + length] != fields[0].encode():
         return None
@@ -85,7 +87,7 @@ class StoredKeys:
 
 
 class TrustedKeys:
-    """Looks up stored host keys during one run. It reads each file only once, and all threads may share it."""
+    """Looks up stored host keys during one command. It reads each file only once, and all threads may share it."""
 
     def __init__(self, cluster_file: Path) -> None:
         self._read = functools.cache(_read_known_hosts)
@@ -107,6 +109,7 @@ class TrustedKeys:
         keys = [file_keys_by_blob.get(key.blob, key) for key in pinned] or keys
 
         known_hosts_files = [self._read(path) for path in dict.fromkeys([*endpoint.known_hosts, *self._defaults])]
+        # The HostKeyAlias is looked up first, always with the default SSH port.
         places = [(endpoint.host_key_alias, Ssh().port), place] if endpoint.host_key_alias else [place]
         for name, port in places:
             for known_hosts in known_hosts_files:

@@ -1,6 +1,12 @@
 """Sets up TLS for ZooKeeper in a secured cluster, and plans how a running ensemble switches to it or back.
 
-The switch goes through the phases of `TlsPhase`: OFF, ACCEPTED, USED and REQUIRED, with a rolling restart for each.
+The switch goes through the phases of `TlsPhase`, with a rolling restart for each:
+
+- OFF: the servers do not use TLS.
+- ACCEPTED: they accept both plain and TLS connections from each other, but still open plain ones.
+- USED: they accept both, and open TLS connections.
+- REQUIRED: they accept only TLS connections from each other.
+
 Servers can talk to each other only if they are at most one phase apart (see "Upgrading existing non-TLS cluster with no
 downtime" in the Administrator's Guide). The current phase is read from the servers' zoo.cfg, so an interrupted switch
 can be continued from any machine.
@@ -52,9 +58,9 @@ def build_settings(cluster: Cluster) -> dict[str, str]:
     if phase is TlsPhase.OFF:
         return {}
 
-    # Host name verification is off by default. ZooKeeper looks up its peers' names by reverse DNS, which often returns
-    # other names than the inventory's. It is not needed, because only this cluster's hosts have certificates from its
-    # CA.
+    # Host name verification is off by default, because ZooKeeper looks up its peers' names by reverse DNS, which often
+    # returns other names than the inventory's. The verification is not needed, since only this cluster's hosts have
+    # certificates from the cluster's CA.
     return {**_COMMON, _VERIFY_NAMES: cluster.zookeeper.settings.get(_VERIFY_NAMES, "false"), **_SWITCHES[phase]}
 
 
@@ -62,6 +68,8 @@ def build_files(cluster: Cluster, host: Host) -> list[Resource]:
     """Return the keystore with a server's key and certificate, and the truststore with the CAs that it trusts."""
     if get_phase(cluster) is TlsPhase.OFF:
         return []
+    # The vault holds the keys and certificates of the cluster's hosts. If it has none for this server, the server is
+    # about to leave, or TLS is about to be turned off. The server keeps its current files until then.
     if not cluster.vault or host.name not in cluster.vault.hosts:
         # The server is about to leave, or TLS is about to be turned off. It keeps its current files until then.
         return []
@@ -170,8 +178,11 @@ def plan_phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
 
 def read_configured_phase(server: ZooKeeperFacts) -> TlsPhase:
     """Return the phase in a server's zoo.cfg. TLS that mesosctl did not set up counts as OFF."""
+    # `records` has the paths of the files that mesosctl has installed on the server.
     if server.settings.get("ssl.quorum.keyStore.location") != KEYSTORE or KEYSTORE not in server.records:
         return TlsPhase.OFF
+
+    # A phase matches if zoo.cfg has all of that phase's settings.
     matching = (phase for phase, lines in _SWITCHES.items() if lines.items() <= server.settings.items())
     return next(matching, TlsPhase.OFF)
 
