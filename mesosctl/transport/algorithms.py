@@ -78,6 +78,7 @@ class NegotiatingTransport(Transport):
         """
         # Skip the random cookie.
         offer.get_bytes(16)
+        # Each direction has a list of ciphers. The one for server to client is skipped.
         exchanges, host_keys, ciphers, _, macs = (offer.get_list() for _ in range(5))
         # These pseudo-algorithms only announce protocol extensions.
         exchanges = [name for name in exchanges if not name.startswith(("ext-info-", "kex-strict-"))]

@@ -116,14 +116,17 @@ class Endpoints:
 
         hosts_by_location = _index_hosts_by_location(self._cluster)
         inventory_host = hosts_by_location.get(address) or hosts_by_location.get((address, port or 22))
-        base = replace(host.ssh, port=22, jump=None, password=None)
         if inventory_host:
-            port = None if inventory_host.ssh.address and port == inventory_host.ssh.port else port
-            address, base = get_ssh_destination(inventory_host)
-        ssh = replace(base, user=user or base.user, port=port or base.port)
+            # `ssh.address` may include a port, which the host's ordinary SSH port in `name` must not override.
+            if inventory_host.ssh.address and port == inventory_host.ssh.port:
+                port = None
+            address, base_ssh = get_ssh_destination(inventory_host)
+        else:
+            base_ssh = replace(host.ssh, port=22, jump=None, password=None)
+        ssh = replace(base_ssh, user=user or base_ssh.user, port=port or base_ssh.port)
 
         configured = self._look_up_settings(address, ssh, host.name)
-        if previous is None and base.jump is None and configured.proxy_jump:
+        if previous is None and base_ssh.jump is None and configured.proxy_jump:
             # The first bastion of a chain may have bastions of its own. Skip those that are in the chain already: a
             # ProxyJump under `Host *` also applies to the bastions themselves, and would make a loop.
             unvisited_hops = [
@@ -138,13 +141,13 @@ class Endpoints:
             name=name,
             host_keys=inventory_host.host_keys if inventory_host else (),
             jump=previous,
-            direct=base.jump is not None,
+            direct=base_ssh.jump is not None,
             bastion=True,
         )
 
     def _build_endpoint(
         self,
-        host: str,
+        host_name: str,
         ssh: Ssh,
         configured: Settings,
         *,
@@ -163,7 +166,7 @@ class Endpoints:
         keys = (ssh.key.expanduser(),) if ssh.key else configured.identity_files
 
         return SshEndpoint(
-            host=host,
+            host=host_name,
             name=name,
             address=configured.hostname,
             port=(configured.port or ssh.port) if ssh.port == default.port else ssh.port,
@@ -182,7 +185,7 @@ class Endpoints:
             known_hosts=configured.known_hosts_files,
         )
 
-    def _look_up_settings(self, address: str, ssh: Ssh, host: str) -> Settings:
+    def _look_up_settings(self, address: str, ssh: Ssh, host_name: str) -> Settings:
         """Return what the OpenSSH configuration says about the server at `address`. Raises MesosctlError."""
         default = Ssh()
         configuration = self._load_configuration(ssh.config)
@@ -193,10 +196,10 @@ class Endpoints:
         # If the inventory sets no user, let the configuration choose one. If the configuration chooses none either, but
         # has `Match user` blocks (`by_user`), it must be evaluated again with our default user.
         if ssh.user == default.user:
-            configured = configuration.find_settings(address, port=port, host=host)
+            configured = configuration.find_settings(address, port=port, host=host_name)
             if configured.user or not configuration.by_user:
                 return configured
-        return configuration.find_settings(address, user=ssh.user, port=port, host=host)
+        return configuration.find_settings(address, user=ssh.user, port=port, host=host_name)
 
     def _load_configuration(self, path: Path | None) -> SshConfiguration | None:
         """Return the parsed OpenSSH configuration at `path`, from the cache if it has been read before.
@@ -233,18 +236,20 @@ def _index_hosts_by_name(cluster: DeclaredCluster) -> dict[str, Host]:
 @once_per_cluster
 def _index_hosts_by_location(cluster: DeclaredCluster) -> dict[str | tuple[str, int], Host]:
     """Return the hosts by name, and by pairs of address and SSH port. If several hosts share a key, the first wins."""
-    places: dict[str | tuple[str, int], Host] = {}
+    hosts_by_location: dict[str | tuple[str, int], Host] = {}
     for host in cluster.hosts:
-        places.setdefault(host.name, host)
-        places.setdefault((host.entry, host.ssh.port), host)
+        hosts_by_location.setdefault(host.name, host)
+        hosts_by_location.setdefault((host.entry, host.ssh.port), host)
         address, ssh = get_ssh_destination(host)
-        places.setdefault((address, ssh.port), host)
-    return places
+        hosts_by_location.setdefault((address, ssh.port), host)
+    return hosts_by_location
 
 
 def _parse_bastion_address(bastion: str) -> str:
     """Return the host part of `[user@]host[:port]`."""
-    return _split_port(bastion.removeprefix("ssh://").rpartition("@")[2])[0]
+    _user, _, location = bastion.removeprefix("ssh://").rpartition("@")
+    address, _port = _split_port(location)
+    return address
 
 
 def _split_port(location: str) -> tuple[str, int | None]:

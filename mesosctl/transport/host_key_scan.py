@@ -165,7 +165,12 @@ def _make_finding(
 def select_verifiable_hosts(cluster: DeclaredCluster, hosts: Iterable[Host]) -> list[Host]:
     """Return the hosts for which this machine has a stored key or a CA. No host is contacted."""
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
-    return [host for host in hosts if (stored := trusted.look_up(endpoints.resolve(host))).keys or stored.authorities]
+    verifiable_hosts = []
+    for host in hosts:
+        stored = trusted.look_up(endpoints.resolve(host))
+        if stored.keys or stored.authorities:
+            verifiable_hosts.append(host)
+    return verifiable_hosts
 
 
 def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
@@ -178,9 +183,11 @@ def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
     with lock_state_folder(state):
         known = KnownHosts(state.known_hosts)
         new_findings = [finding for finding in findings if finding.key and not _is_already_stored(known, finding)]
-        replaced_names = {known_name(*name): name for finding in new_findings for name in finding.names}
+
+        # Maps the spelling in known_hosts, such as `[name]:2222`, to the pair of name and port.
+        replaced_names = {known_name(*pair): pair for finding in new_findings for pair in finding.names}
         outdated_line_numbers = {
-            entry.line for name in replaced_names.values() for entry in known.entries(*name) if not entry.revoked
+            entry.line for pair in replaced_names.values() for entry in known.entries(*pair) if not entry.revoked
         }
 
         lines = state.known_hosts.read_text(encoding="utf-8").splitlines() if state.known_hosts.exists() else []
@@ -192,7 +199,7 @@ def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
         added_lines: list[str] = []
         for finding in new_findings:
             if finding.key:
-                names = ",".join(known_name(*name) for name in finding.names)
+                names = ",".join(known_name(name, port) for name, port in finding.names)
                 added_lines.append(f"{names} {finding.key.text}")
         write_private(state.known_hosts, "".join(f"{line}\n" for line in [*kept_lines, *added_lines] if line))
 

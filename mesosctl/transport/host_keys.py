@@ -100,8 +100,8 @@ class TrustedKeys:
         The trusted keys come from the first source that knows the server, and the revoked keys from all sources. If no
         source has a trusted key, the result has the CAs for the server instead.
         """
-        place = (endpoint.address, endpoint.port)
-        keys, revoked = _find_keys(self._cluster, *place)
+        location = (endpoint.address, endpoint.port)
+        keys, revoked = _find_keys(self._cluster, *location)
         pinned = [key for text in endpoint.host_keys if (key := parse_key(text, INVENTORY)) is not None]
         # The inventory loader also puts the keys that `hosts trust` has stored into `host_keys`. For those, use the
         # entry from the file, so that messages point to the file and not to the inventory.
@@ -110,20 +110,21 @@ class TrustedKeys:
 
         known_hosts_files = [self._read(path) for path in dict.fromkeys([*endpoint.known_hosts, *self._defaults])]
         # The HostKeyAlias is looked up first, always with the default SSH port.
-        places = [(endpoint.host_key_alias, Ssh().port), place] if endpoint.host_key_alias else [place]
-        for name, port in places:
+        locations = [(endpoint.host_key_alias, Ssh().port), location] if endpoint.host_key_alias else [location]
+        for name, port in locations:
             for known_hosts in known_hosts_files:
-                trusted, refused = _find_keys(known_hosts, name, port)
-                keys = keys or trusted
-                revoked += refused
+                file_keys, file_revoked = _find_keys(known_hosts, name, port)
+                keys = keys or file_keys
+                revoked += file_revoked
         if keys:
             return StoredKeys(keys, revoked)
 
         readable_files = [known_hosts for known_hosts in (self._cluster, *known_hosts_files) if known_hosts]
+        preferred_name, preferred_port = locations[0]
         authorities = [
             key
             for known_hosts in readable_files
-            for key in _parse_entries(known_hosts, known_hosts.authorities(*places[0]))
+            for key in _parse_entries(known_hosts, known_hosts.authorities(preferred_name, preferred_port))
         ]
         # A CA's key may be revoked under a name without the port, so consider every revoked key in the files.
         if authorities:
@@ -137,20 +138,21 @@ def _read_known_hosts(path: Path) -> KnownHosts | None:
     try:
         return KnownHosts(path)
     except OSError:
-        return None  # an unreadable file verifies no key
+        return None
 
 
-def _find_keys(table: KnownHosts | None, name: str, port: int) -> tuple[list[HostKey], list[HostKey]]:
+def _find_keys(known_hosts: KnownHosts | None, name: str, port: int) -> tuple[list[HostKey], list[HostKey]]:
     """Return the trusted and the revoked keys of a server in a known_hosts file."""
-    if table is None:
+    if known_hosts is None:
         return [], []
-    entries = table.entries(name, port)
-    trusted, revoked = ([entry for entry in entries if entry.revoked is marked] for marked in (False, True))
-    return _parse_entries(table, trusted), _parse_entries(table, revoked)
+    entries = known_hosts.entries(name, port)
+    trusted = [entry for entry in entries if not entry.revoked]
+    revoked = [entry for entry in entries if entry.revoked]
+    return _parse_entries(known_hosts, trusted), _parse_entries(known_hosts, revoked)
 
 
-def _parse_entries(table: KnownHosts, entries: Sequence[HostKeyEntry]) -> list[HostKey]:
-    return [key for entry in entries if (key := parse_key(entry.key, f"{table.path} line {entry.line}"))]
+def _parse_entries(known_hosts: KnownHosts, entries: Sequence[HostKeyEntry]) -> list[HostKey]:
+    return [key for entry in entries if (key := parse_key(entry.key, f"{known_hosts.path} line {entry.line}"))]
 
 
 def verify_host_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> None:
@@ -160,7 +162,7 @@ def verify_host_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> 
     `host-key-unknown` if no key is stored.
     """
     where = f"{endpoint.address} port {endpoint.port}"
-    revoked = next((r for r in stored.revoked if r.blob == key.blob), None)
+    revoked = next((candidate for candidate in stored.revoked if candidate.blob == key.blob), None)
     if revoked is not None:
         raise TransportError(
             "host-key-changed",
@@ -172,7 +174,7 @@ def verify_host_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> 
     if any(known.blob == key.blob for known in stored.keys):
         return
     if stored.keys:
-        known = next((k for k in stored.keys if k.type == key.type), stored.keys[0])
+        known = next((stored_key for stored_key in stored.keys if stored_key.type == key.type), stored.keys[0])
         raise TransportError(
             "host-key-changed",
             f"the host key of {where} has CHANGED: it presents {key.type} {key.fingerprint}, "
@@ -181,14 +183,14 @@ def verify_host_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> 
             fix=CORRECT_PINNED_KEY if known.source == INVENTORY else changed_host_keys.make_advice(endpoint.name),
         )
 
-    uncertified = ""
+    certificate_remark = ""
     if stored.authorities:
         if not (flaw := _explain_missing_certification(endpoint, stored, key)):
             return
-        uncertified = f"; {stored.authorities[0].source} names an authority for it, but {flaw}"
+        certificate_remark = f"; {stored.authorities[0].source} names an authority for it, but {flaw}"
     raise TransportError(
         "host-key-unknown",
-        f"the host key of {where} is not known: {key.type} {key.fingerprint}{uncertified}",
+        f"the host key of {where} is not known: {key.type} {key.fingerprint}{certificate_remark}",
         host=endpoint.host,
         fix="compare the fingerprint with the host's own, and store it with: mesosctl hosts trust",
     )
@@ -200,6 +202,7 @@ def _explain_missing_certification(endpoint: SshEndpoint, stored: StoredKeys, ke
 
     if not key.certificate:
         return "it presents no certificate"
-    authorities, revoked = ({entry.blob for entry in keys} for keys in (stored.authorities, stored.revoked))
+    authorities = {authority.blob for authority in stored.authorities}
+    revoked = {revoked_key.blob for revoked_key in stored.revoked}
     reason = find_certificate_flaw(key.certificate, endpoint.host_key_alias or endpoint.address, authorities, revoked)
-    return reason and f"its certificate {reason}"
+    return f"its certificate {reason}" if reason else ""

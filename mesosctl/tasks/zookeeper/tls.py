@@ -71,10 +71,11 @@ def build_files(cluster: Cluster, host: Host) -> list[Resource]:
     # The vault holds the keys and certificates of the cluster's hosts. If it has none for this server, the server is
     # about to leave, or TLS is about to be turned off. The server keeps its current files until then.
     if not cluster.vault or host.name not in cluster.vault.hosts:
-        # The server is about to leave, or TLS is about to be turned off. It keeps its current files until then.
         return []
 
-    identity, user, notify = cluster.vault.hosts[host.name].identity, cluster.zookeeper.user, ("zookeeper",)
+    identity = cluster.vault.hosts[host.name].identity
+    user = cluster.zookeeper.user
+    notify = ("zookeeper",)  # the service to restart when a file changes
     keystore = identity.key + identity.certificate
     return [
         File(path=KEYSTORE, content=keystore, mode="0600", owner=user, group=user, secret=True, notify=notify),
@@ -84,7 +85,8 @@ def build_files(cluster: Cluster, host: Host) -> list[Resource]:
 
 def remove_files(facts: Facts) -> list[Resource]:
     """Return the resources that remove the keystore and the truststore, if mesosctl has installed them on the host."""
-    return [FileReverted(path=path) for path in (KEYSTORE, TRUSTSTORE) if path in facts.zookeeper.records]
+    installed_paths = facts.zookeeper.records
+    return [FileReverted(path=path) for path in (KEYSTORE, TRUSTSTORE) if path in installed_paths]
 
 
 def build_client_variables(cluster: Cluster) -> dict[str, str]:
@@ -103,23 +105,25 @@ def find_operator_settings(cluster: Cluster) -> list[str]:
 
     If there are any, the operator manages TLS, and mesosctl does not set it up.
     """
-    return [
-        name
-        for name, value in cluster.zookeeper.settings.items()
-        if name in _SWITCHES[TlsPhase.REQUIRED] or _COMMON.get(name, value) != value
-    ]
+    conflicting_names = []
+    for name, value in cluster.zookeeper.settings.items():
+        selects_phase = name in _SWITCHES[TlsPhase.REQUIRED]
+        if selects_phase or (name in _COMMON and _COMMON[name] != value):
+            conflicting_names.append(name)
+    return conflicting_names
 
 
 def is_too_old(version: str) -> bool:
     """Whether this release of ZooKeeper cannot be set up for TLS; False if the version is unknown."""
-    return () < versions.parse_version(version) < versions.parse_version(OLDEST)
+    release = versions.parse_version(version)
+    return bool(release) and release < versions.parse_version(OLDEST)
 
 
 def find_too_old_version(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """Return a running or declared ZooKeeper version that is too old for TLS, or "" if none is known."""
     server_facts = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
     releases = [versions.get_tarball_version(cluster)]
-    releases += [host.zookeeper.version or versions.predict_version(cluster, host) for host in server_facts]
+    releases += [server.zookeeper.version or versions.predict_version(cluster, server) for server in server_facts]
     return next(filter(is_too_old, releases), "")
 
 
@@ -149,10 +153,13 @@ def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
         for name, host_facts in facts.items()
         if host_facts.zookeeper.ours or cluster.host(name).has(Role.ZOOKEEPER)
     ]
-    counted = [server for server in servers if server.serves] or [server for server in servers if server.ours]
+    # The servers that are up and serving decide. If there are none, those whose zoo.cfg mesosctl wrote (`ours`) decide.
+    deciding = [server for server in servers if server.serves] or [server for server in servers if server.ours]
+    if not deciding:
+        return cluster
 
-    # After an interrupted switch the servers differ by one phase, and either of the two works with all of them.
-    return with_phase(cluster, TlsPhase(median_low(map(read_configured_phase, counted)))) if counted else cluster
+    # After an interrupted switch the servers differ by one phase, and either of the two phases works with all servers.
+    return with_phase(cluster, TlsPhase(median_low(map(read_configured_phase, deciding))))
 
 
 def plan_phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
@@ -170,10 +177,12 @@ def plan_phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
     if len(members) == 1 or (len(servers) == len(members) and not any(server.serves for server in servers)):
         return [goal]
 
-    # If an interrupted run has not brought all servers to the current phase, that phase is repeated first.
+    # If an interrupted run has not brought all servers to the current phase, that phase is repeated first. A server is
+    # `pending` if its zoo.cfg has changed, but it has not been restarted yet.
     step = 1 if goal > current else -1
     is_current_complete = all(read_configured_phase(server) is current and not server.pending for server in servers)
-    return [TlsPhase(number) for number in range(current + step if is_current_complete else current, goal + step, step)]
+    first = current + step if is_current_complete else current
+    return [TlsPhase(number) for number in range(first, goal + step, step)]
 
 
 def read_configured_phase(server: ZooKeeperFacts) -> TlsPhase:
@@ -183,7 +192,7 @@ def read_configured_phase(server: ZooKeeperFacts) -> TlsPhase:
         return TlsPhase.OFF
 
     # A phase matches if zoo.cfg has all of that phase's settings.
-    matching = (phase for phase, lines in _SWITCHES.items() if lines.items() <= server.settings.items())
+    matching = (phase for phase, settings in _SWITCHES.items() if settings.items() <= server.settings.items())
     return next(matching, TlsPhase.OFF)
 
 

@@ -21,7 +21,10 @@ def predict_version(cluster: Cluster, facts: Facts) -> str:
     """
     if cluster.zookeeper.tarball:
         return get_tarball_version(cluster)
-    return "3.4" if () < parse_version(facts.os_version) < (PACKAGED_SINCE.get(facts.os_id, 0),) else ""
+
+    os_release = parse_version(facts.os_version)
+    first_newer_release = (PACKAGED_SINCE.get(facts.os_id, 0),)
+    return "3.4" if os_release and os_release < first_newer_release else ""
 
 
 def get_tarball_version(cluster: Cluster) -> str:
