@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from mesosctl.inventory.load import Loaded
 
 _VALUE_WIDTH = 32
+"""The width of the column of values in `validate --effective`."""
 
 
 def _make_role_option(role: str, *names: str, help: str) -> Callable[[Function], Function]:
@@ -227,6 +228,7 @@ def inventory(inventory: Path, ansible: bool, name: str | None) -> None:
 
 
 def _list_effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
+    """Return each setting with its value and the origin of that value, or [] if the inventory has errors."""
     from mesosctl.inventory.effective import list_effective_settings
 
     return list_effective_settings(loaded.cluster, loaded.lines) if loaded.cluster else []
@@ -235,7 +237,9 @@ def _list_effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
 def _collect_notes(loaded: Loaded, *, lists_settings: bool) -> list[str]:
     """Return the notes that `validate` prints about a valid inventory.
 
-    If the settings are listed too, a note may say which edition of the defaults was assumed for them.
+    The notes list the default settings that are not applied ("left out") because this cluster cannot support them.
+    Defaults come in numbered editions. With `lists_settings`, a last note may warn that the listed settings are those
+    of an older edition than a new cluster would get.
     """
     from mesosctl.model.origins import describe_left_out
 

@@ -1,8 +1,13 @@
 """The commands `mesosctl proxy set`, `unset`, `show` and `test`, which manage the HTTP proxy settings on the hosts.
 
-A "tool" is a program on a host that has its own proxy configuration, such as apt, git or Docker. A "route" is the way
-that one tool takes to one address: directly, or through the proxy. A "trial" is a host's attempt to log in to the
-proxy. An "override" is another file that takes precedence over the settings that mesosctl writes.
+Words used here:
+
+- A "tool" is a program on a host that has its own proxy configuration, such as apt, git or Docker.
+- A "route" is the way that one tool takes to one address: directly, or through the proxy. Its `excuse` is the reason
+  why the tool cannot be configured to take the route that the inventory declares.
+- A "trial" is a host's attempt to log in to the proxy.
+- An "override" is another file that takes precedence over the settings that mesosctl writes.
+- A "review" collects the settings or routes of all hosts, together with their trials and overrides.
 
 `set` and `unset` print the usual JSON report of a run. `show` and `test` print this:
 
@@ -66,6 +71,7 @@ def _parse_url_or_inventory(ctx: click.Context, param: click.Parameter, value: s
 
     Both arguments are optional, so a single argument may be either of them.
     """
+    # A URL has a scheme or ends in a port, as in `http://proxy` or `proxy:3128`.
     if value and re.search(r"://|:[0-9]+/?$", value) and not Path(value).is_file():
         return value
     remember_inventory(ctx, param, value)
@@ -129,6 +135,7 @@ class ProxyView(ReportView[Plan, Outcome]):
         if not (report and report.failures):
             return
 
+        # A dry run with pending changes has not tried to change any host, so it needs no warning.
         is_only_a_plan = not outcome and plan.pending
         if not is_only_a_plan:
             self.session.warn(
@@ -148,6 +155,7 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
     session = Session(inventory, options)
     review = SettingsReview()
     with session.run("proxy show") as run:
+        # The tasks are needed only for the advice on which apps to restart, which only the text output has.
         review.gather(run, with_tasks=options.output == "text")
     render(
         review,
@@ -328,7 +336,7 @@ def _format_legend(routes: Sequence[Route]) -> Iterator[str]:
 def _choose_row_address(route: Route, tested_addresses: Set[str]) -> str:
     """Return the address of the row that shows this route.
 
-    A git:// address shares the row of the matching http:// address, if that was tested too.
+    A git:// address shares the row of the matching http:// address, if the http:// address was tested too.
     """
     http_address = route.address.replace("git://", "http://")
     return http_address if http_address in tested_addresses else route.address

@@ -66,6 +66,7 @@ def _make_document(family: str, trees: FileTrees) -> Fields:
 
 def _print_warnings(cluster: Cluster) -> None:
     """Print caveats about the rendered files: assumed defaults, placeholder secrets, and doubtful proxy settings."""
+    # The defaults come in numbered editions. Without contacting a host, the cluster's edition may have to be assumed.
     if note := describe_assumption(cluster):
         echo(f"note: {note}", err=True)
     if cluster.secure and not has_secrets(cluster):

@@ -66,6 +66,7 @@ def _show_modes(run: Run) -> None:
         failure = failures.get(name)
         echo(f"{name:<{width}}" + (f"{failure.cause}: {failure.message}" if failure else f"{now:<12}{later}"))
 
+    # `omits_selinux` means that the inventory does not mention SELinux.
     exception = " (the default), except where it is disabled" if run.cluster.origins.omits_selinux else ""
     echo(f"\nThe inventory declares: {run.cluster.selinux.value}{exception}")
 
@@ -85,13 +86,15 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
     session = Session(inventory, options, uses_proxy=False)
     target_mode = SelinuxMode(mode) if mode else session.cluster.selinux
 
-    # If the inventory does not mention SELinux, `bootstrap` leaves it disabled where it is, so no warning is due.
+    # Warn that the next `bootstrap` will undo a mode that differs from the inventory's. There is one exception: if the
+    # inventory does not mention SELinux, `bootstrap` leaves a disabled SELinux alone.
     stays_disabled = target_mode is SelinuxMode.DISABLED and session.cluster.origins.omits_selinux
     if target_mode is not session.cluster.selinux and not stays_disabled:
         echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)
 
     if mode:
-        # Bring the inventory up to date now. If that happened later, it would be read again and this mode be lost.
+        # Learn the changes of other control machines now. That reads the inventory again, so doing it later would
+        # discard the mode that the next line sets.
         session.catch_up(only_if_behind=True)
         session.context = replace(session.context, cluster=with_selinux_mode(session.cluster, target_mode))
     return session.perform(set_selinux(target_mode), ReportView(session, diff=diff), yes=yes, dry_run=dry_run)

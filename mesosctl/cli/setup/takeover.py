@@ -1,7 +1,8 @@
 """Implements `mesosctl init --from`, which writes the inventory of a cluster that was set up without mesosctl.
 
 The package `mesosctl.takeover` reads the hosts over SSH and drafts the inventory, the YAML file that declares a
-cluster. This module runs those steps, and tells the operator what was found and what to do next.
+cluster. This module runs those steps, and tells the operator what was found and what to do next. A "survey" is the
+configuration that was read from one host.
 """
 
 from __future__ import annotations
@@ -38,6 +39,7 @@ def take_over(
 
     arguments = expand_ranges(hosts)
     given_hosts = parse_given_hosts(arguments)
+    # Connecting needs a cluster, so make a minimal one that has only the given hosts.
     cluster = make_provisional_cluster(name or "mesos", given_hosts, key_file, path)
     ask_passwords(options)
     with watch("init", [host.name for host in cluster.hosts], [], options, quiet=True) as listener:
@@ -46,6 +48,7 @@ def take_over(
         summary.show_summary(report, options)
         return choose_exit_code(report)
 
+    # An argument of the form NAME=ADDRESS means that the operator has chosen the host's name.
     surveyed_hosts = [
         takeover.Read(target, "=" in argument, surveys[target.name])
         for target, argument in zip(given_hosts, arguments, strict=True)
@@ -70,8 +73,8 @@ def _show_findings(
 ) -> None:
     """Print the hosts that were found, the settings that the inventory leaves out, and the secrets to provide.
 
-    `unread_hosts` belong to the cluster but were not on the command line. `written` is the name of the inventory file.
-    It is "" if the inventory went to standard output, and this text then goes to standard error.
+    `unread_hosts` belong to the cluster but were not on the command line. `written` is the name of the inventory file,
+    or "" if the inventory went to standard output. In that case this function prints to standard error.
     """
     to_stderr = not written
 

@@ -154,10 +154,12 @@ def _run_checks(
 ) -> tuple[list[VerifyResult], list[Omission]]:
     """Run the selected checks with a progress bar, and return the findings and the chapters that were not checked.
 
-    The findings are in the inventory's order of hosts, and the one for the whole cluster comes last.
+    `keyword_expression` is the value of -k, and `folders` are those of --suite. The findings are in the inventory's
+    order of hosts, and the finding for the whole cluster comes last.
     """
     from mesosctl.verify.run import Selection, run
 
+    # Ask for all SSH and sudo passwords now. The checks run in forked processes, which could not share the answers.
     session.ask_for_logins()
     hosts = tuple(session.limit.hosts)
     order = {host.name: index for index, host in enumerate(hosts)}
@@ -177,7 +179,8 @@ def _run_checks(
         omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=record_finding)
 
     if session.cluster.mesos.tls:
-        # The checks ran in other processes, so this one has not seen when the certificates expire.
+        # The command warns of certificates that expire soon. The checks ran in other processes, so this process must
+        # read the expiry dates itself.
         session.look_at_certificates()
     return sorted(findings, key=lambda finding: order.get(finding.host, len(order))), omissions
 
@@ -212,6 +215,7 @@ def _print_report(
     if counts[FAILED]:
         verdict = click.style("failed", fg="red", bold=True)
     echo(f"\nverify {cluster}: {verdict}; {totals}")
+    # This advice applies only to mesosctl's own checks, and not to the user's tests from --suite.
     if has_shipped_check_failed(findings):
         echo("→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start")
 

@@ -135,7 +135,8 @@ def _print_body(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> 
 def _indent_json(chunks: Iterator[bytes]) -> Iterator[bytes]:
     """Yield the body indented if it is one JSON object or array, and otherwise yield its chunks unchanged."""
     body = next(chunks, b"")
-    # The master's endless event stream has the same content type, but it begins with a number.
+    # The master's endless event stream has the same content type, and must not be read to its end. It begins with a
+    # number, the length of its first record.
     if body.lstrip()[:1] in (b"{", b"["):
         body += b"".join(chunks)
         with suppress(ValueError):

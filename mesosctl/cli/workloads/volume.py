@@ -4,8 +4,9 @@ Agents can keep the volumes of destroyed apps in a trash for a while. `restore` 
 `export` and `import` copy a volume to and from a tar file. The operations are in `operations/storage`, and
 `volume_views.py` prints them.
 
-An agent's "holdings" are its volumes and its trash. A "spare" is an extra copy of a volume that an unfinished move to
-another host has left behind.
+An agent's "holdings" are its volumes and its trash. An "entry" is a volume in the trash. `volume.entry` is its id
+there, and is "" for a live volume. A "spare" is an extra copy of a volume that an unfinished move to another host has
+left behind.
 """
 
 from __future__ import annotations
@@ -103,6 +104,8 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
     for entry in deleted_early:
         echo(_describe_early_deletion(entry), err=True)
 
+    # Fail if an agent has not answered, but only after the other agents' volumes have been shown. The JSON output has
+    # `fields` in either case.
     with reporting_errors(lambda: fields):
         require_reports(holdings)
     if not volumes:
@@ -162,6 +165,7 @@ def export(
     whatever happens. Needs SSH to the volume's host.
     """
     target = TarTarget("standard output", _get_binary_stdout()) if file == "-" else TarTarget(file)
+    # If the tar file goes to standard output, `text_aside` sends all text to standard error.
     with text_aside() if target.stream else nullcontext():
         treat_termination_as_interrupt()
         session = open_host_session(connection, options, uses_proxy=False)

@@ -1,8 +1,11 @@
 """The views of `mesosctl volume export`, `import`, `restore` and `purge`.
 
 A view prints an operation's plan and its outcome, and returns the fields of its JSON output (see `cli/view.py`). The
-operations themselves are in `operations/storage`. The "trash" is where agents keep the persistent volumes of destroyed
-apps for a while.
+operations themselves are in `operations/storage`.
+
+The "trash" is where agents keep the persistent volumes of destroyed apps for a while, and an "entry" is one volume in
+it. An entry is "endangered" if it may be deleted to make room for new data. An entry with a "claim" waits to become the
+next volume whose persistence id begins with that claim.
 """
 
 from __future__ import annotations
@@ -78,8 +81,10 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
         """Print which volume will be filled, what happens to its current contents, and whether its instance stops."""
         into = describe_volume(plan.volume) if plan.volume else f"{plan.app}: a new volume"
         echo(f"  {into} will be filled from {self.source}")
+        # An orphan was reserved under a former framework id of Marathon, so no instance can use it any more.
         if plan.orphan:
             echo(f"  it will stand in for the orphaned {describe_volume(plan.orphan)}, which will stay as it is")
+        # `previous` is the path at which the old contents are kept. It is "" if they go to the trash instead.
         if plan.previous:
             echo(f"  its current contents will be set aside in\n    {printable(plan.previous)}")
         elif plan.volume and not plan.volume.empty:
@@ -93,6 +98,7 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
         """Print warnings about the tar file, its size and checksum, and how to start the app if it is not running."""
         if not outcome.file.has_checksum:
             echo("warning: the file has no checksum, because `volume export` did not write it", err=True)
+        # `disarmed` counts the files that were dropped or changed for safety.
         if outcome.disarmed:
             what = "devices are left out, and set-user-ID and set-group-ID bits are cleared"
             echo(f"warning: {plural(outcome.disarmed, 'file')} changed: {what}", err=True)
@@ -119,9 +125,9 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
     """Shows how a volume in the trash is given back to an app."""
 
     def show_plan(self, plan: VolumeRestoration, *, dry_run: bool) -> None:
-        """Print where the trashed data will go: into an existing volume, or into the next one that the app gets.
+        """Print where the trashed data will go: into an existing volume, or into the next volume that the app gets.
 
-        Also list other trashed volumes that were waiting for that app, and now no longer will.
+        Also list the other entries that were waiting for that app, and that now lose their claim.
         """
         owner = plan.app or plan.claim
         if plan.volume:
@@ -131,6 +137,7 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
                 echo(f"  the current contents of that volume ({used_size}) {describe_trash_fate(plan.volume)}")
         elif plan.pending:
             echo(f"  {describe_volume(plan.entry)} will become the next volume of {owner} on that disk")
+            # `TOO_FULL` is the phrase for data that the trash cannot keep, because their disk is too full.
             if not plan.entry.trash_keeps():
                 echo(f"  until then it {TOO_FULL}")
             elif caveat := plan.entry.trash_caveat():
