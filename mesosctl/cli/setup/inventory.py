@@ -119,19 +119,21 @@ def init(
         is_open=is_open,
     )
 
-    key_file = key_file and key_file.absolute()
+    if key_file:
+        key_file = key_file.absolute()
     success_code = ExitCode.OK
     # A dry run prints the inventory instead of writing it, but fails as a real run would if the file exists.
     if dry_run and output != "-":
         refuse_existing(Path(output))
         output, success_code = "-", ExitCode.CHANGES_PENDING
 
-    if existing:
+    if existing:  # --from: describe a cluster that already runs
         from mesosctl.cli.setup.takeover import take_over
 
         is_name_given = ctx.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT
         options = RunOptions(ask_login=ask_login, ask_sudo=ask_sudo)
-        return take_over(hosts, name if is_name_given else None, key_file, output, options) or success_code
+        code = take_over(hosts, name if is_name_given else None, key_file, output, options)
+        return success_code if code is ExitCode.OK else code
 
     if ask_login or ask_sudo:
         raise UsageError("a password is only needed with --from; otherwise no host is contacted")
@@ -264,15 +266,17 @@ def _print_settings(settings: Sequence[EffectiveSetting]) -> None:
 
 def _format_summary(inventory: Path, loaded: Loaded) -> str:
     """Return the last line of `validate`: whether the inventory is valid, and how many errors and warnings it has."""
-    counts = ", ".join(
-        f"{len(problems)} {word}{'' if len(problems) == 1 else 's'}"
-        for problems, word in ((loaded.errors, "error"), (loaded.warnings, "warning"))
-        if problems
-    )
+    count_texts = []
+    for problems, word in ((loaded.errors, "error"), (loaded.warnings, "warning")):
+        if problems:
+            count_texts.append(f"{len(problems)} {word}{'' if len(problems) == 1 else 's'}")
+    counts = ", ".join(count_texts)
+
     if loaded.cluster is None:
         return f"{inventory}: {counts}"
-    hosts = len(loaded.cluster.hosts)
-    valid = f"{inventory}: valid, cluster {loaded.cluster.name} with {hosts} host{'' if hosts == 1 else 's'}"
+    host_count = len(loaded.cluster.hosts)
+    ending = "" if host_count == 1 else "s"
+    valid = f"{inventory}: valid, cluster {loaded.cluster.name} with {host_count} host{ending}"
     return f"{valid}; {counts}" if counts else valid
 
 

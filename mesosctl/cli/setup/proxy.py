@@ -163,7 +163,15 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
         text=partial(_show_settings, session.cluster, run.report),
         document=lambda review: _make_document(run.report, hosts=review.settings, overrides=review.overrides),
     )
-    return choose_exit_code(run.report) or (ExitCode.OK if review.has_passed else ExitCode.FAILED)
+    return _choose_review_exit_code(run.report, has_passed=review.has_passed)
+
+
+def _choose_review_exit_code(report: Report, *, has_passed: bool) -> ExitCode:
+    """Return the run's exit code if the run itself went wrong, and otherwise the code for the review's result."""
+    run_code = choose_exit_code(report)
+    if run_code is not ExitCode.OK:
+        return run_code
+    return ExitCode.OK if has_passed else ExitCode.FAILED
 
 
 def _show_settings(cluster: Cluster, report: Report, review: SettingsReview) -> None:
@@ -201,7 +209,7 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
         text=partial(_show_routes, run.report),
         document=partial(_make_routes_document, run.report),
     )
-    return choose_exit_code(run.report) or (ExitCode.OK if review.has_passed else ExitCode.FAILED)
+    return _choose_review_exit_code(run.report, has_passed=review.has_passed)
 
 
 def _show_routes(report: Report, review: RoutesReview) -> None:
@@ -256,20 +264,22 @@ def _format_settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -
     groups: dict[tuple[str, str], dict[ToolSetting, list[str]]] = {}
     for host, settings in by_host.items():
         for setting in settings:
-            groups.setdefault((setting.tool, setting.key), {}).setdefault(setting, []).append(host)
+            hosts_by_setting = groups.setdefault((setting.tool, setting.key), {})
+            hosts_by_setting.setdefault(setting, []).append(host)
 
     current_tool = ""
-    for (tool, key), values in groups.items():
+    for (tool, key), hosts_by_setting in groups.items():
         if tool != current_tool:
             yield click.style(tool, bold=True)
             current_tool = tool
-        for setting, hosts in values.items():
-            where = "" if hosts == list(by_host) else f"{host_list(hosts, 40)}: "
+        for setting, hosts in hosts_by_setting.items():
+            is_on_all_hosts = hosts == list(by_host)
+            where = "" if is_on_all_hosts else f"{host_list(hosts, 40)}: "
             mark = "" if setting.as_declared else click.style("  not as declared", fg="red")
             yield from _wrap_value(f"  {key:<22} ", f"{where}{setting.value or '-'}", width, mark)
             if setting.value != setting.declared:
                 label = "after its next restart" if setting.waits_for_restart else "declared"
-                yield from _wrap_value(f"  {'':<22} ", f"{label}: {setting.declared or '-'}", width, "")
+                yield from _wrap_value(f"  {'':<22} ", f"{label}: {setting.declared or '-'}", width, mark="")
 
 
 def _wrap_value(head: str, value: str, width: int, mark: str) -> Iterator[str]:
@@ -295,7 +305,7 @@ def _format_route_tables(routes_by_host: Mapping[str, tuple[frozenset[str], list
     for host, (installed, routes) in routes_by_host.items():
         groups.setdefault((installed, tuple(routes)), []).append(host)
 
-    probes = proxy_routes.list_probes()
+    probes = proxy_routes.list_probes()  # one for each tool that can be tested, named after that tool
     for (installed, group_routes), hosts in groups.items():
         yield click.style(host_list(hosts, 80), bold=True)
         yield from _format_route_table(group_routes, [probe.name for probe in probes if probe.name in installed])

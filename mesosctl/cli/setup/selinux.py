@@ -59,12 +59,13 @@ def _make_document(run: Run) -> Fields:
 def _show_modes(run: Run) -> None:
     """Print a table with each host's modes or its failure, and then the mode that the inventory declares."""
     modes, failures = _collect_modes(run), run.report.failures
-    width = max(4, *(len(host.name) for host in run.hosts)) + 2
+    width = max(len("HOST"), *(len(host.name) for host in run.hosts)) + 2
     echo(f"{'HOST':<{width}}{'NOW':<12}AFTER A REBOOT")
-    for name in (host.name for host in run.hosts):
-        now, later = modes.get(name, ("", ""))
-        failure = failures.get(name)
-        echo(f"{name:<{width}}" + (f"{failure.cause}: {failure.message}" if failure else f"{now:<12}{later}"))
+    for host in run.hosts:
+        now, later = modes.get(host.name, ("", ""))
+        failure = failures.get(host.name)
+        columns = f"{failure.cause}: {failure.message}" if failure else f"{now:<12}{later}"
+        echo(f"{host.name:<{width}}{columns}")
 
     # `omits_selinux` means that the inventory does not mention SELinux.
     exception = " (the default), except where it is disabled" if run.cluster.origins.omits_selinux else ""

@@ -50,19 +50,22 @@ def take_over(
 
     # An argument of the form NAME=ADDRESS means that the operator has chosen the host's name.
     surveyed_hosts = [
-        takeover.Read(target, "=" in argument, surveys[target.name])
+        takeover.Read(target, named="=" in argument, survey=surveys[target.name])
         for target, argument in zip(given_hosts, arguments, strict=True)
     ]
     draft, unread_hosts = takeover.draft_inventory(surveyed_hosts, name, key_file)
     text = inventory.format_draft(draft, unread_hosts, path)
     if output == "-":
         echo(text, nl=False)
-        _show_findings(draft, unread_hosts, given_hosts, "")
+        _show_findings(draft, unread_hosts, given_hosts, written="")
         return ExitCode.OK
 
     write_new(path, text)
-    _show_findings(draft, unread_hosts, given_hosts, output)
-    if untrusted := store_keys(load_inventory(path, require_secrets=False), {other.name for other in unread_hosts}):
+    _show_findings(draft, unread_hosts, given_hosts, written=output)
+
+    # Store the SSH host keys that this machine already trusts. The operator must confirm those of the other hosts.
+    written_cluster = load_inventory(path, require_secrets=False)
+    if untrusted := store_keys(written_cluster, unread={other.name for other in unread_hosts}):
         echo(f"\nThe host keys of {host_list(untrusted, 60)} are not known.\nfirst: mesosctl hosts trust {output}")
     echo(f"\nnext: mesosctl plan {output} --accept zookeeper-foreign --accept mesos-foreign")
     return ExitCode.OK
@@ -96,7 +99,7 @@ def _show_findings(
 
     if draft.remarks:
         echo("\nOn the hosts, but not in the inventory:", err=to_stderr)
-        for remark in draft.grouped:
+        for remark in draft.grouped:  # each distinct remark once, with its hosts
             echo(f"  - {remark}", err=to_stderr)
 
     if draft.secrets:

@@ -77,7 +77,8 @@ class VerifyCommand(click.Command):
 def _find_junit_path(arguments: Sequence[str]) -> Path | None:
     """Return the value of --junit from the unparsed arguments, or None if there is none."""
     path = ""
-    for argument, following in zip(arguments, [*arguments[1:], ""], strict=False):
+    next_arguments = [*arguments[1:], ""]
+    for argument, following in zip(arguments, next_arguments, strict=False):
         if argument == "--junit" and not following.startswith("-"):
             path = following
         elif argument.startswith("--junit="):
@@ -132,8 +133,10 @@ def verify(
         raise UsageError(f"--junit: the folder {junit.parent} does not exist")
 
     session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
-    session.catch_up()
-    selected_role = Role.AGENT if role == "slave" else Role(role) if role else None
+    session.catch_up()  # learn the changes that other control machines have made to the cluster
+    selected_role: Role | None = None
+    if role:
+        selected_role = Role.AGENT if role == "slave" else Role(role)
     findings, omissions = _run_checks(session, selected_role, words, folders)
     if not findings:
         raise MesosctlError(
@@ -150,7 +153,7 @@ def verify(
 
 
 def _run_checks(
-    session: Session, role: Role | None, words: str, folders: tuple[Path, ...]
+    session: Session, role: Role | None, keyword_expression: str, folders: tuple[Path, ...]
 ) -> tuple[list[VerifyResult], list[Omission]]:
     """Run the selected checks with a progress bar, and return the findings and the chapters that were not checked.
 
@@ -170,12 +173,12 @@ def _run_checks(
         progress.update(1)
 
     with click.progressbar(
-        length=len(hosts) + 1,
+        length=len(hosts) + 1,  # a finding for each host, and one for the cluster
         label=f"verify {session.cluster.name}",
         file=sys.stderr,
         hidden=not can_draw_live(sys.stderr),
     ) as progress:
-        selection = Selection(hosts, role, words, folders)
+        selection = Selection(hosts, role, keyword_expression, folders)
         omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=record_finding)
 
     if session.cluster.mesos.tls:

@@ -63,16 +63,13 @@ def api(
             show_would_change(printable(f"send {call.method} {server.url}{call.target}"))
             return ExitCode.CHANGES_PENDING if call.changes else ExitCode.OK
 
-        if call.changes:
+        if call.changes:  # whether the request may change the cluster
             announce_cluster(connection)
-        response = server.open(call.method, call.target, call.body, call.headers, None)
+        response = server.open(call.method, call.target, call.body, call.headers, seconds=None)
         if verbose:
-            lines = (f"{name}: {value}" for name, value in response.getheaders())
-            echo(
-                "\n".join((f"{server.url}{call.target}: {response.status} {response.reason}", *lines, "")),
-                escape=True,
-                err=True,
-            )
+            status_line = f"{server.url}{call.target}: {response.status} {response.reason}"
+            header_lines = [f"{name}: {value}" for name, value in response.getheaders()]
+            echo("\n".join((status_line, *header_lines, "")), escape=True, err=True)
 
         _print_body(response, _read_chunks(response, server.url))
 
@@ -89,10 +86,11 @@ def _read_request_body(data: str) -> bytes:
         return sys.stdin.buffer.read()
     if not data.startswith("@"):
         return os.fsencode(data)
+    file_name = data.removeprefix("@")
     try:
-        return Path(data[1:]).read_bytes()
+        return Path(file_name).read_bytes()
     except OSError as error:
-        raise UsageError(f"cannot be read: {error.strerror}", where=data[1:], fix="correct --data") from None
+        raise UsageError(f"cannot be read: {error.strerror}", where=file_name, fix="correct --data") from None
 
 
 def _read_chunks(response: http.client.HTTPResponse, url: str) -> Iterator[bytes]:
@@ -100,7 +98,7 @@ def _read_chunks(response: http.client.HTTPResponse, url: str) -> Iterator[bytes
     try:
         while chunk := response.read1(2**16):
             yield chunk
-        if response.length:
+        if response.length:  # the bytes that Content-Length announced, but that have not arrived
             raise http.client.IncompleteRead(b"")
     except (OSError, http.client.HTTPException):
         raise MesosctlError("the connection was lost before the response was complete", where=url) from None
@@ -113,7 +111,7 @@ def _print_body(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> 
     the output ends with a newline.
     """
     if not sys.stdout.isatty():
-        chunk = b"\n"
+        chunk = b"\n"  # so that an empty body counts as ending in a newline
         for chunk in chunks:
             sys.stdout.buffer.write(chunk)
             sys.stdout.buffer.flush()
@@ -122,7 +120,8 @@ def _print_body(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> 
             echo(err=True)
         return
 
-    decoder, last_character = codecs.getincrementaldecoder("utf-8")("replace"), "\n"
+    decoder = codecs.getincrementaldecoder("utf-8")(errors="replace")
+    last_character = "\n"
     if response.headers.get_content_subtype() == "json":
         chunks = _indent_json(chunks)
     for text in map(decoder.decode, chunks):

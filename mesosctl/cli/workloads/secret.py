@@ -56,11 +56,11 @@ def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterCo
         raise UsageError("the value cannot be an argument, which other users can see", fix="pipe it to this command")
 
     name = validate_secret_name(name)
-    value = functools.cache(lambda: _read_secret_value(name, raw=raw))
+    read_value_once = functools.cache(lambda: _read_secret_value(name, raw=raw))
     if not sys.stdin.isatty():
         # Read piped input now, so that a dry run validates it too. A prompt appears only once the value is needed.
-        value()
-    operation = SetSecret(name=name, value=value, force=force)
+        read_value_once()
+    operation = SetSecret(name=name, value=read_value_once, force=force)
     return perform_on_marathon(operation, views.SetSecretView(connection, name), connection, dry_run=dry_run)
 
 

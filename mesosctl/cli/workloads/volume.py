@@ -123,8 +123,10 @@ def _describe_early_deletion(entry: DeletedEntry) -> str:
 def _format_volume_row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:
     """Return a volume's row for the table of `volume list`. `!` marks a volume that uses more than its size."""
     now = server_time.now()
-    if volume.expires:
-        state = f"{'waiting for its app' if volume.claim else 'trashed'}, {format_duration(volume.expires - now)} left"
+    if volume.expires:  # only entries of the trash expire
+        # A claimed entry has been restored, and will become the next volume that its app gets.
+        kind = "waiting for its app" if volume.claim else "trashed"
+        state = f"{kind}, {format_duration(volume.expires - now)} left"
     elif spare:
         state = spare
     else:
@@ -181,7 +183,7 @@ def export(
 
 def _get_binary_stdout() -> BinaryIO:
     """Return standard output for writing a tar file. Raises UsageError if it is a terminal, or is used by --output."""
-    if screen.is_aside:
+    if screen.is_aside:  # text already goes to standard error, because --output has asked for a document
         raise UsageError("standard output cannot carry both the volume and a document", fix="give a file, or omit -o")
     if sys.stdout.isatty():
         raise UsageError("standard output is a terminal", fix="give a file, or use a pipe")
@@ -266,7 +268,8 @@ def purge(
 
     Live volumes are never touched.
     """
-    if bool(names) == everything:
+    has_both_or_neither = bool(names) == everything
+    if has_both_or_neither:
         raise UsageError("specify either the volumes to purge, or --all", fix="mesosctl volume list shows the trash")
     session = open_host_session(connection, options, needs_ssh=False)
     return session.perform(PurgeVolumes(names), PurgeView(session), yes=yes, dry_run=dry_run)

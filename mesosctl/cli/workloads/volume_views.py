@@ -135,7 +135,7 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
             if not plan.volume.empty:
                 used_size = format_used_size(plan.volume)
                 echo(f"  the current contents of that volume ({used_size}) {describe_trash_fate(plan.volume)}")
-        elif plan.pending:
+        elif plan.pending:  # otherwise there is nothing to do
             echo(f"  {describe_volume(plan.entry)} will become the next volume of {owner} on that disk")
             # `TOO_FULL` is the phrase for data that the trash cannot keep, because their disk is too full.
             if not plan.entry.trash_keeps():
@@ -160,7 +160,7 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
     def document(self, plan: VolumeRestoration | None, outcome: Outcome | None) -> Fields:
         if not plan:
             return {}
-        into = plan.volume and build_volume_document(plan.volume)
+        into = build_volume_document(plan.volume) if plan.volume else None
         return {"volumes": [build_volume_document(plan.entry)], "into": into, "claim": plan.claim or None}
 
 
