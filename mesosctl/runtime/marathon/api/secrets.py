@@ -2,7 +2,9 @@
 
 A secret is a value, such as a password, that Marathon gives to the tasks of the apps and jobs that refer to it by name.
 It is stored "sealed", which means encrypted. No route returns a value. Responses only give a secret's status: when it
-was changed, and who uses it.
+was changed, and which apps, pods and jobs use it.
+
+`format_version` formats any timestamp, since a version in Marathon is the time of a change.
 """
 
 from __future__ import annotations
@@ -54,7 +56,7 @@ class _SecretUses:
     specs: list[RunSpec] = field(default_factory=list)
     launches: list[SecretLaunch] = field(default_factory=list)
     jobs: set[str] = field(default_factory=set)
-    """The ids of those `specs` that represent jobs."""
+    """The ids of those `specs` that represent jobs. The job `shop.backup` is represented by the app `/shop/backup`."""
 
 
 class SecretRoutes:
@@ -79,8 +81,9 @@ class SecretRoutes:
         return make_json_response(request, SecretList(tuple(self._build_status(name, uses[name]) for name in names)))
 
     async def put(self, request: web.Request, path: str) -> web.Response:
-        """Set a secret's value, or roll it back to its previous value, and respond with its status once it is
-        stored.
+        """Set a secret's value, or roll the secret back to its previous value.
+
+        Respond with the secret's status once the change is stored.
         """
         name, store = _check_secret_name(request, path), self._context.marathon.secrets
         update = await read_body(request, _parse_update)
@@ -143,7 +146,8 @@ class SecretRoutes:
     def _seal_rollback(self, request: web.Request, name: str, undone_at: str, uses: _SecretUses) -> SealedSecret:
         """Return the sealed secret to store in order to undo the change that was made at the time `undone_at`.
 
-        That must be the secret's latest change, or ApiError is raised. Sealing can also raise UnavailableSecretError.
+        Only the secret's latest change can be undone, or ApiError is raised. Sealing can also raise
+        UnavailableSecretError.
         """
         current = self._get_secret(name)
         if current.is_rollback and current.previous and format_version(current.previous.changed) == undone_at:
@@ -163,8 +167,9 @@ class SecretRoutes:
         return sealed
 
     def _store(self, request: web.Request, name: str, sealed: SealedSecret | None) -> Awaitable[None]:
-        """Apply the change immediately, and return an awaitable that finishes once it is stored. None deletes the
-        secret.
+        """Apply the change immediately, and return an awaitable that finishes once the change is stored.
+
+        If `sealed` is None, the secret is deleted.
         """
         writer, changes = self._context.writer, [SecretChanged(name, sealed)]
         writer.check(changes)
@@ -175,14 +180,15 @@ class SecretRoutes:
     def _collect_uses(self) -> defaultdict[str, _SecretUses]:
         """Return what uses each secret, by the secret's name: apps, pods, jobs and their current instances.
 
-        Instances count by themselves, because one may run an earlier version of its app, to which a cancelled
-        deployment would return.
+        An instance counts even if its app no longer uses the secret. It may run an earlier version of the app, to which
+        a cancelled deployment would return.
         """
         marathon, uses = self._context.marathon, defaultdict[str, _SecretUses](_SecretUses)
         for spec in marathon.specs.values():
             for _, name in secret_sources(spec):
                 uses[name].specs.append(spec)
 
+        # These are the definitions of jobs.
         for spec in marathon.secrets.more_users():
             for _, name in secret_sources(spec):
                 uses[name].specs.append(spec)
@@ -218,12 +224,16 @@ class SecretRoutes:
             up_to_date=tuple(sorted(users.up_to_date)),
             previous=previous,
             rolled_back=sealed.is_rollback,
+            # Map each job's path, such as `/shop/backup`, to its id, `shop.backup`.
             jobs={path: path[1:].replace("/", ".") for path in sorted(uses.jobs)},
         )
 
 
 def _check_secret_name(request: web.Request, path: str) -> str:
-    """Return the name of the secret in the URL's path. Raise ModelError if it is invalid, or not the caller's."""
+    """Return the name of the secret in the URL's path.
+
+    Raise ModelError if the name is invalid, or if the caller may not change this secret.
+    """
     if problem := secret_name_problem(path):
         raise ValidationError(Violation("/name", problem))
     require_own_secret(request, secret_name(path))

@@ -20,6 +20,7 @@ _CONDITION = re.compile(
     rf"\s*(?P<name>{_WORD})\s*"
     rf"(?:(?P<same>==|!=)\s*(?P<value>{_WORD})|(?P<set>in|notin)\s*\((?P<values>[^)]*)\))?\s*(?:,|$)"
 )
+"""Matches one condition. The group `same` is the operator `==` or `!=`, and `set` is `in` or `notin`."""
 
 
 def parse_selector(text: str) -> Selector:

@@ -75,7 +75,7 @@ def create_application(context: Context, proxy: Proxy) -> web.Application:
     flags, origins = context.flags, Origins(context.flags)
     browsers = BrowserCheck((flags.hostname,), flags.browser_hosts, origins.allowed)
 
-    # A request passes through the middlewares in order. The outer ones come before authentication.
+    # A request passes through the middlewares in order.
     outer = [
         origins.middleware(),
         context.traffic.middleware(),
@@ -93,6 +93,7 @@ def create_application(context: Context, proxy: Proxy) -> web.Application:
     for handler_class in _HANDLER_CLASSES:
         app.router.add_routes(handler_class(context).routes())
     app.router.add_routes([*page.routes(), routing_table_route()])
+    # This fallback accepts paths with surplus slashes. It must be registered last.
     app.router.register_resource(TolerantPaths(app.router))
     return app
 

@@ -1,8 +1,8 @@
 """The handlers of `/v2/set-aside` in Marathon's REST API, which list the stored items that Marathon cannot act on.
 
 Marathon "sets aside" an app, a pod or a job whose stored definition is defective or causes exceptions, so that it does
-not affect the others. It can still be changed or deleted through its usual routes. A record in the store that cannot be
-read at all is set aside too, and can only be deleted here.
+not affect the others. Such an item can still be changed or deleted through its usual routes. A record in the store that
+cannot be read at all is set aside too, and can only be deleted here.
 """
 
 from __future__ import annotations

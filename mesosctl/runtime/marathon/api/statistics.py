@@ -26,7 +26,7 @@ def count_tasks(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, 
 
 
 def compute_task_statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> Json:
-    """Return an app's `taskStats`, which has the statistics of each of four subsets of its tasks that is not empty."""
+    """Return an app's `taskStats`: the statistics of four subsets of its tasks. Empty subsets are omitted."""
     scaled_at = parse_version(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
     latest = config_version(app)
     subsets = {
@@ -68,7 +68,8 @@ def _count_by_state(marathon: Marathon, instances: Sequence[Instance]) -> dict[s
 def _judge_health(marathon: Marathon, instance: Instance) -> bool | None:
     """Return whether the instance counts as healthy, or None if that is not known.
 
-    As in the original Marathon, it counts as unhealthy even if its health check only fails during the grace period.
+    During the grace period, Marathon itself ignores failed health checks and considers the health unknown. As in the
+    original Marathon, these statistics count such an instance as unhealthy all the same.
     """
     healthy = marathon.healthy(instance)
     if healthy is None and any(result and not result.alive for result in marathon.health(instance)):

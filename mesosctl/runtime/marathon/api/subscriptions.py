@@ -37,7 +37,7 @@ class Subscriptions:
         return await self._save_and_respond(request, url, "unsubscribe_event")
 
     async def _save_and_respond(self, request: web.Request, url: str, kind: str) -> web.Response:
-        """Store the changed list of URLs, publish an event of the type `kind`, and respond with that event."""
+        """Store the changed list of URLs, publish an event of the type `event_type`, and respond with that event."""
         context = self._context
         context.writer.write(context.archive.set_subscribers(context.callbacks.urls), lambda: None)
         await context.writer.flush()

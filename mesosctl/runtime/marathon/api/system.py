@@ -3,6 +3,8 @@
 They serve `/ping`, `/v2/info`, `/v2/login`, `/v2/leader`, `/v2/plugins` and `/v2/schemas`, and the metrics, both as
 JSON and for Prometheus. Metrics have the names that the original Marathon uses, which is why some look like Java
 classes.
+
+`context.core` is the object that holds all apps. It is None unless this Marathon is the leader.
 """
 
 from __future__ import annotations
@@ -69,6 +71,7 @@ class System:
         """Respond with the gauges and counters, in the JSON format of the original Marathon."""
         gauges = {name: {"value": value} for name, value in self._collect_gauges().items()}
         counters = {name: {"count": value} for name, value in self._collect_counters().items()}
+        # The original Marathon reports the number of requests as a timer, so it is moved out of the counters.
         timers = {_REQUESTS: {"count": counters.pop(_REQUESTS)["count"]}}
         others: Json = {"histograms": {}, "meters": {}, "timers": timers}
         return make_json_response(request, {"version": "4.0.0", "gauges": gauges, "counters": counters, **others})
@@ -86,7 +89,8 @@ class System:
     async def info(self, request: web.Request) -> web.Response:
         """Respond with this Marathon's version, the current leader, and its configuration.
 
-        `?embed=setup` and `?embed=masterUrl` add these fields. Credentials are removed from the ZooKeeper URL.
+        `?embed=setup` adds the settings that decide which definitions are accepted, and `?embed=masterUrl` adds the URL
+        at which Marathon reaches the Mesos master. Credentials are removed from the ZooKeeper URL.
         """
         context, flags = self._context, self._context.flags
         framework_id = context.archive.framework_id if context.core else None
@@ -99,6 +103,7 @@ class System:
             "local_port_min": flags.local_port_min,
             "local_port_max": flags.local_port_max,
             "executor": flags.executor,
+            # `own` is this Marathon's address, as `host:port`.
             "hostname": context.leadership.own.rpartition(":")[0].strip("[]"),
             "webui_url": flags.webui_url,
             "mesos_role": flags.mesos_role,
@@ -137,7 +142,7 @@ class System:
         )
 
     async def login(self, request: web.Request) -> web.Response:
-        """Respond with the caller's name, kind and groups, so that the web UI offers only what they may do.
+        """Respond with the caller's name, kind of account and groups, so that the web UI offers only what they may do.
 
         `login` is null if Marathon does not require authentication.
         """
@@ -155,8 +160,8 @@ class System:
     async def abdicate(self, request: web.Request) -> web.Response:
         """Give up the leadership, so that a new leader is elected.
 
-        `?backup=` and `?restore=` take `file://` URLs. The next leader first backs up the store to the one, and then
-        restores it from the other.
+        `?backup=` and `?restore=` take `file://` URLs. The next leader first backs up the store to the file `backup`,
+        and then restores the store from the file `restore`.
         """
         if not self._context.leadership.ready:
             raise ApiError(404, "There is no leader")
@@ -203,6 +208,7 @@ class System:
                 "service.mesosphere.marathon.master.connected": int(marathon.has_master),
                 "service.mesosphere.marathon.app.count": len(marathon.apps),
                 "service.mesosphere.marathon.group.count": sum(1 for _ in walk(marathon.root)),
+                # `updates` counts the pending changes of apps and groups. One is computed, while the others wait.
                 f"{_UPDATES}.processing": min(1, self._context.updates),
                 f"{_UPDATES}.queued": max(0, self._context.updates - 1),
                 # Status updates are handled as they arrive, so none is ever in progress or queued.
@@ -230,7 +236,7 @@ class System:
 async def _check_backup(path: str) -> None:
     """Raise ValidationError if the file is not a backup that can be restored.
 
-    The next leader would refuse it too, but by then the client could no longer be told.
+    The next leader would refuse the file too, but by then the client could no longer be told.
     """
     try:
         await asyncio.to_thread(read_backup, path)
@@ -259,7 +265,10 @@ def _read_file_parameter(request: web.Request, name: str) -> str | None:
 
 
 def _add_workload_metrics(exposition: Exposition, core: Marathon) -> None:
-    """Add the metrics of individual apps, pods and jobs: their problems, their alert conditions, and the jobs' runs."""
+    """Add the metrics of individual apps, pods and jobs: their problems, their alert conditions, and the jobs' runs.
+
+    A diagnosis is the status of an app or a pod, and has a cause if something is wrong.
+    """
     for diagnosis in core.diagnose_all():
         labels = {"id": diagnosis.id, "kind": diagnosis.kind}
         if diagnosis.cause:
@@ -267,6 +276,7 @@ def _add_workload_metrics(exposition: Exposition, core: Marathon) -> None:
             exposition.add(_TROUBLE, 1, "gauge", "An app or a pod that is failing, waiting or unhealthy", trouble)
         alert_metrics.add_conditions(exposition, alert_metrics.find_app_conditions(diagnosis), **labels)
         alert_metrics.add_conditions(exposition, alert_metrics.find_url_conditions(diagnosis.urls), **labels)
+        # These are the failed orders of TLS certificates for the app's host names.
         if app := core.apps.get(diagnosis.id):
             alert_metrics.add_conditions(
                 exposition,

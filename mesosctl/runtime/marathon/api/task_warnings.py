@@ -1,8 +1,9 @@
-"""Warnings that an app may lose data or work, which its tasks reveal and its definition does not.
+"""Warnings that an app may lose data or work. They are found by looking at its tasks, not at its definition.
 
-There are two. An app with persistent volumes may run a Docker image that declares a `VOLUME` which none of them covers.
-And tasks may have been killed because they did not exit within their grace period. Marathon's API shows both in an
-app's overview, and the first in a dry run too.
+There are two warnings. The first is for an app with persistent volumes whose Docker image declares a `VOLUME` at a path
+where no persistent volume is mounted. Such a path is called "uncovered". The second is for tasks that were killed
+because they did not exit within their grace period. Marathon's API shows both in an app's overview, and the first in a
+dry run too.
 """
 
 from __future__ import annotations
@@ -38,12 +39,14 @@ def predict_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding
 def _warn_of_forced_kills(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield one warning if tasks have been killed for exceeding their grace period since the app last changed."""
     history = marathon.history.get_history(spec.id)
+    # DEPLOYED marks the end of a deployment, which does not change the app.
     last_changed_at = max((event.at for event in history.changes if event.kind != EventKind.DEPLOYED), default=0.0)
     kills = [
         event for event in history.incidents if event.kind == EventKind.GRACE_EXCEEDED and event.at >= last_changed_at
     ]
 
     if kills:
+        # One event can stand for several kills. Its message begins with "instance on HOST did not stop".
         other_kills = sum(event.count for event in kills) - 1
         message = f"an {kills[-1].message}" + (f", like {other_kills} more" if other_kills else "")
         field = "lifecycle.killGracePeriodSeconds" if isinstance(spec, Pod) else "taskKillGracePeriodSeconds"

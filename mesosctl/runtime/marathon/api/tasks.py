@@ -35,7 +35,7 @@ _STATUSES = {
     "running": frozenset({Condition.RUNNING}),
     "staging": frozenset({Condition.PROVISIONED, Condition.STAGING}),
 }
-"""The conditions of instances that each value of `?status=` selects."""
+"""For each value of `?status=`, the conditions (Marathon's states of an instance) that it selects."""
 
 
 class Tasks:
@@ -46,8 +46,9 @@ class Tasks:
         return [web.get("/v2/tasks", self.list), web.post("/v2/tasks/delete", self.kill)]
 
     async def list(self, request: web.Request) -> web.Response:
-        """Respond with all tasks: as a table if the client prefers plain text, or else as JSON, filtered by
-        `?status=`.
+        """Respond with all tasks, as a table if the client prefers plain text, and otherwise as JSON.
+
+        Only the JSON is filtered by `?status=`.
         """
         marathon = self._context.marathon
         if prefers_plain_text(request):
@@ -56,6 +57,7 @@ class Tasks:
         statuses = [*request.query.getall("status", []), *request.query.getall("status[]", [])]
         conditions = frozenset[Condition]().union(*(_STATUSES.get(status, frozenset()) for status in statuses))
 
+        # This may be called after a wait, so it reads Marathon's state anew. `Later` is a lazily rendered list.
         def view() -> object:
             marathon = self._context.marathon
             instances = [
@@ -90,6 +92,7 @@ class Tasks:
 
         instances = list({instance.id: instance for instance in map(marathon.find_instance, ids) if instance}.values())
         views = [render_task(marathon, instance) for instance in instances if instance.task and instance.agent]
+        # This first checks that the caller may kill them. There is a deployment only with `scale`.
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
         return (
@@ -105,6 +108,7 @@ async def make_task_table_response(marathon: Marathon, apps: Iterable[App]) -> w
     A line has the app's id, the service port, and the address of that port in every running task. An app without ports
     gets one line with the hosts of its tasks.
     """
+    # The lines are encoded in pieces, so that other requests are served meanwhile.
     lines = await Later(partial(_format_app_lines, marathon), apps).encode_in_pieces(
         lambda entries: "".join(map(str, entries)).encode()
     )
@@ -131,7 +135,8 @@ def _format_app_lines(marathon: Marathon, app: App) -> str:
 def _find_endpoint(instance: Instance, index: int) -> str | None:
     """Return `HOST:PORT` for the task's port with this index, or None if it has no address.
 
-    That is the agent's host name and the host port. Without a host port, it is the container's own address and port.
+    Normally these are the agent's host name and the host port. Without a host port, they are the container's own
+    address and port.
     """
     task, agent = instance.task, instance.agent
     if task is None or agent is None or index >= len(task.ports):

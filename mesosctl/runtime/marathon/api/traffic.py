@@ -7,7 +7,7 @@ from aiohttp.typedefs import Handler, Middleware
 
 
 class Traffic:
-    """The number of requests, and the bytes of request bodies `read` and of response bodies `written`."""
+    """Counts `requests`, the bytes of their bodies (`read`), and the bytes of the responses' bodies (`written`)."""
 
     def __init__(self) -> None:
         self.requests = 0

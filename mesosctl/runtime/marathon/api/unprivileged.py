@@ -96,8 +96,8 @@ def find_privileged_fields(
 ) -> list[Violation]:
     """Return a violation for each field of the definition that could make its author root.
 
-    `task_user` is the Unix account that the tasks get by default. `accounts` are those that they may run as; if it is
-    empty, these are `task_user` and `nobody`.
+    `task_user` is the Unix account that the tasks get by default. `accounts` are the accounts that the tasks may run
+    as. If `accounts` is empty, they may run as `task_user` or `nobody`.
     """
     return list(_PrivilegeReview(spec, task_user, accounts or (task_user, NOBODY)).find_violations(spec, ""))
 
@@ -120,9 +120,10 @@ class _MemoryLimit(NamedTuple):
 
 
 def find_excessive_memory(old: RunSpec | None, new: RunSpec) -> Iterator[Violation]:
-    """Yield a violation for each task that could use far more memory than is set aside for it.
+    """Yield a violation for each task that could use far more memory than it requests.
 
-    A limit is tolerated if the stored definition, `old`, already has an excessive one that is at least as high.
+    An excessive limit is tolerated if the stored definition, `old`, already has an excessive limit that is at least as
+    high.
     """
     tolerated = max((memory.ceiling for memory in _find_high_limits(old)), default=0.0) if old else 0.0
     for memory in _find_high_limits(new):
@@ -133,7 +134,7 @@ def find_excessive_memory(old: RunSpec | None, new: RunSpec) -> Iterator[Violati
 
 
 def _find_high_limits(spec: RunSpec) -> Iterator[_MemoryLimit]:
-    """Yield the memory limit of each task that has no limit at all, or one above `BURST` times its `mem`."""
+    """Yield the memory limit of each task that is unlimited, or may use over `MAX_MEMORY_FACTOR` times its `mem`."""
     if isinstance(spec, app.App):
         tasks = [("", spec.mem, spec.resourceLimits)]
         if spec.mem < 1:  # to Docker, 0 means unlimited
@@ -165,9 +166,13 @@ class _PrivilegeReview:
         self._in_docker = docker is not None
         parameters = [(parameter.key, parameter.value) for parameter in docker.parameters] if docker else []
         self._never_root = isinstance(spec, app.App) and spec.is_never_root and can_be_kept_from_root(spec)
+        """Whether the app is marked as never running as root, so that the agent picks another user for its
+        container.
+        """
         self._can_be_root_inside = (
             self._in_docker and not self._never_root and is_root_inside(bool(spec.user), parameters)
         )
+        """Whether a process in the app's Docker container is root, or can become root."""
 
     def find_violations(self, value: object, path: str) -> Iterator[Violation]:
         """Yield the violations in a value and in everything nested in it. `path` is its place in the definition."""
@@ -185,6 +190,7 @@ class _PrivilegeReview:
                 item = getattr(value, name)
                 if name in allowed_fields:
                     yield from self.find_violations(item, f"{path}/{name}")
+                # `//cmd` is Marathon's other name for the default executor.
                 elif item != _get_field_default(type(value), name) and (name, item) != ("executor", "//cmd"):
                     yield Violation(f"{path}/{name}", _NEEDS_ADMIN)
 
@@ -214,7 +220,7 @@ class _PrivilegeReview:
             yield "networks", f"the host's network {_NEEDS_CONFINEMENT}; or use container/bridge"
 
     def _check_pod(self, spec: pod.Pod) -> Iterator[tuple[str, str]]:
-        # If any container inherits the pod's user, that user is checked with the container instead.
+        # If any container inherits the pod's user, `_check_pod_container` checks that user instead.
         if spec.user and all(container.user for container in spec.containers):
             yield from self._check_user(spec.user)
         yield from _check_variables("environment", spec.environment)
@@ -240,8 +246,8 @@ class _PrivilegeReview:
                 yield "uri", _NEEDS_CONFINEMENT
             case app.Network(name=str(name)) if not _HARMLESS_NETWORK.fullmatch(name):
                 yield "name", _NEEDS_ADMIN
-            # With a slash, the path could lead into another volume, where the agent would follow symbolic links. The
-            # files of secrets are exempt, because the model's validation keeps them out of other volumes.
+            # A mount path with a slash could lead into another volume, where the agent would follow symbolic links. The
+            # files of secrets are exempt, because the validation of every definition keeps them out of other volumes.
             case pod.VolumeMount() if "/" in part.mountPath and not self._is_secret(part):
                 yield "mountPath", "must be a name in the sandbox, without a slash"
 
@@ -255,10 +261,12 @@ class _PrivilegeReview:
         return stays_in_sandbox(host_path) and PurePosixPath(host_path).parts[:1] in names
 
     def _is_moved_volume(self, mount: app.AppVolume) -> bool:
-        """Return whether a mount only gives a whole persistent volume another name in the sandbox, as a symbolic
-        link.
+        """Return whether a mount only gives a whole persistent volume a second name in the sandbox.
+
+        The agent implements such a mount as a symbolic link.
         """
         is_name = "/" not in mount.containerPath and mount.containerPath not in (".", "..")
+        # The keys of `defined_sizes` are the names of the app's persistent volumes.
         return is_name and mount.mode == "RW" and mount.hostPath in defined_sizes(self._spec)
 
     def _is_secret(self, mount: pod.VolumeMount) -> bool:

@@ -63,8 +63,8 @@ class VerdictRoutes:
     async def _rehearse_tree(self, request: web.Request, change: Change, review: ChangeReview) -> None:
         """Do a dry run of the changes to apps, pods and groups, and record the outcome in `review`.
 
-        The change is split into the requests that would really make it, and each starts from the tree of groups that
-        the one before has left. Then the warnings that depend on the cluster's present state are added.
+        The change is split into the requests that would really make it. Each request starts from the tree of groups
+        that the previous request has produced. Then the warnings that depend on the cluster's present state are added.
         """
         admission = TreeAdmission(self._context, request, force=change.force)
         old = new = self._context.marathon.root
@@ -100,9 +100,9 @@ class VerdictRoutes:
                 review.warnings.append(warn_of_second_copy(id, hosts))
 
     def _find_awaited_hosts(self, app_id: str) -> set[str]:
-        """Return the unreachable hosts whose tasks Marathon would never replace by itself.
+        """Return the unreachable hosts whose tasks Marathon waits for forever, instead of replacing them.
 
-        An instance with a volume is left out, because its next task starts on the same agent.
+        An instance with a volume is ignored. Its next task starts on the same agent, so there can be no second copy.
         """
         marathon, hosts = self._context.marathon, set()
         for instance in marathon.instances(app_id):
@@ -116,7 +116,9 @@ class VerdictRoutes:
         return sum(instance.reservation is not None for instance in self._context.marathon.instances(spec.id))
 
     def _describe_cluster_services(self) -> ClusterServices:
-        """Return what the review must know about the cluster: its ingress, its DNS names, and its kind of Mesos."""
+        """Return what the review must know about the cluster: its ingress (load balancer), DNS names and kind of
+        Mesos.
+        """
         marathon = self._context.marathon
         unreported = IngressFacts() if marathon.has_ingress else None
         return ClusterServices(

@@ -2,6 +2,9 @@
 
 An app's JSON is its definition, plus optional parts about its current state, such as task counts or the tasks
 themselves. A client asks for these parts with the query parameter `embed`; the constants below are their names.
+
+A "condition" is Marathon's word for the state of an instance. `format_version` formats any timestamp, since a version
+in Marathon is the time of a change.
 """
 
 from __future__ import annotations
@@ -60,7 +63,8 @@ def parse_embeds(values: Collection[str]) -> set[str]:
 def has_task(instance: Instance) -> bool:
     """Return whether the API lists this instance among the tasks of apps.
 
-    Instances of pods are never listed. An instance that has a reservation is listed even without a task.
+    Instances of pods are never listed. An instance that has reserved resources, as for a persistent volume, is listed
+    even without a task.
     """
     if isinstance(instance.app, Pod) or instance.agent is None:
         return False
@@ -75,7 +79,7 @@ def list_visible_instances(marathon: Marathon, app_id: str | None = None) -> lis
 def render_app(context: Context, app: App, embed: Collection[str]) -> Json:
     """Return an app's definition as JSON, with the optional parts that `embed` lists.
 
-    If the app has many tasks, their list is lazy (a `Later`).
+    If the app has many tasks, their list is lazy: it is only rendered while the response is encoded.
     """
     marathon = context.marathon
     view = app_json(app)
@@ -101,7 +105,7 @@ def render_app(context: Context, app: App, embed: Collection[str]) -> Json:
 def render_task(marathon: Marathon, instance: Instance) -> Json:
     """Return the JSON of an instance's task: where it runs, its state and times, and the results of its checks.
 
-    `has_task` must be true for the instance.
+    `is_listed_as_task` must be true for the instance.
     """
     task, agent = instance.task, instance.agent
     assert agent is not None
