@@ -72,7 +72,8 @@ class SecretRoutes:
 
     async def index(self, request: web.Request) -> web.Response:
         """Respond with the status of each secret in the groups that the caller may change."""
-        login, sealed = get_non_admin_login(request), self._context.marathon.secrets.sealed
+        login = get_non_admin_login(request)  # None for an admin
+        sealed = self._context.marathon.secrets.sealed
         if not self._context.setup.secrets:
             raise ApiError(422, SECRETS_OFF)
 
@@ -85,9 +86,11 @@ class SecretRoutes:
 
         Respond with the secret's status once the change is stored.
         """
-        name, store = _check_secret_name(request, path), self._context.marathon.secrets
+        name = _check_secret_name(request, path)
+        store = self._context.marathon.secrets
         update = await read_body(request, _parse_update)
-        before, uses = store.sealed.get(name), self._collect_uses()[name]
+        old_secret = store.sealed.get(name)
+        uses = self._collect_uses()[name]
 
         try:
             if update.rollback is None:
@@ -98,10 +101,10 @@ class SecretRoutes:
             raise ApiError(422, str(error)) from None
 
         # The status is computed before waiting, because another request could change the secret meanwhile.
-        stored = self._store(request, name, sealed)
+        write_finished = self._store(request, name, sealed)
         status = self._build_status(name, uses)
-        await stored
-        return make_json_response(request, status, 200 if before else 201)
+        await write_finished
+        return make_json_response(request, status, 200 if old_secret else 201)
 
     async def remove(self, request: web.Request, path: str) -> web.Response:
         """Delete a secret, and respond with its last status. If it is in use, this requires `?force=true`."""
@@ -150,8 +153,9 @@ class SecretRoutes:
         UnavailableSecretError.
         """
         current = self._get_secret(name)
+        # This very rollback has already been made. The client has missed the response, and repeats its request.
         if current.is_rollback and current.previous and format_version(current.previous.changed) == undone_at:
-            return current  # The client has missed the response, and repeats its request.
+            return current
         if format_version(current.changed) != undone_at:
             raise ApiError(409, f"Secret '{name}' has been changed again, at {format_version(current.changed)}")
 
@@ -172,8 +176,9 @@ class SecretRoutes:
         If `sealed` is None, the secret is deleted.
         """
         writer, changes = self._context.writer, [SecretChanged(name, sealed)]
-        writer.check(changes)
-        writer.persist(changes, lambda: None)
+        writer.check(changes)  # raises ValidationError if they are too large for the store
+        writer.persist(changes, then=lambda: None)
+        # Write the audit log's line now, because the change is made even if the client does not wait for the response.
         log_now(request)
         return writer.flush()
 
@@ -206,12 +211,13 @@ class SecretRoutes:
         """Return a secret's status: when it was changed, what uses it, and which apps run with which of its values."""
         store = self._context.marathon.secrets
         sealed = store.sealed[name]
-        users, previous = classify_users(sealed, uses.launches), None
+        apps_by_value = classify_users(sealed, uses.launches)
+        previous = None
         if sealed.previous:
             previous = PreviousValue(
                 changed_at=format_version(sealed.previous.changed),
                 changed_by=sealed.previous.by,
-                running=tuple(sorted(users.on_previous)),
+                running=tuple(sorted(apps_by_value.on_previous)),
             )
 
         return SecretStatus(
@@ -219,9 +225,9 @@ class SecretRoutes:
             changed_at=format_version(sealed.changed),
             changed_by=sealed.by,
             used_by=tuple(sorted({spec.id for spec in uses.specs})),
-            outdated=tuple(sorted(users.outdated)),
+            outdated=tuple(sorted(apps_by_value.outdated)),
             problem=store.explain_unreadable(name),
-            up_to_date=tuple(sorted(users.up_to_date)),
+            up_to_date=tuple(sorted(apps_by_value.up_to_date)),
             previous=previous,
             rolled_back=sealed.is_rollback,
             # Map each job's path, such as `/shop/backup`, to its id, `shop.backup`.

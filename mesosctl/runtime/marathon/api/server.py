@@ -72,23 +72,28 @@ _HANDLER_CLASSES = (
 
 def create_application(context: Context, proxy: Proxy) -> web.Application:
     """Return the aiohttp application, with all routes, middlewares and response hooks."""
-    flags, origins = context.flags, Origins(context.flags)
-    browsers = BrowserCheck((flags.hostname,), flags.browser_hosts, origins.allowed)
+    flags, cors = context.flags, Origins(context.flags)
+    cross_site_check = BrowserCheck((flags.hostname,), flags.browser_hosts, cors.allowed)
 
     # A request passes through the middlewares in order.
-    outer = [
-        origins.middleware(),
+    before_authentication = [
+        cors.middleware(),
         context.traffic.middleware(),
         AuditLog("marathon").middleware(),
         convert_errors_to_json,
-        browsers.middleware(),
+        cross_site_check.middleware(),
     ]
-    inner = [limit_length(MAX_BODY_BYTES), require_json, proxy.middleware(), authorize, redact_answers]
-    middlewares = [*outer, _make_concurrency_limit(flags), make_authentication_middleware(flags), *inner]
+    after_authentication = [limit_length(MAX_BODY_BYTES), require_json, proxy.middleware(), authorize, redact_answers]
+    middlewares = [
+        *before_authentication,
+        _make_concurrency_limit(flags),
+        make_authentication_middleware(flags),
+        *after_authentication,
+    ]
 
     app = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
     app[LIMITS] = flags.limits
-    app.on_response_prepare.extend([forbid_caching, origins.add_cors_headers, warn_of_unknown_fields])
+    app.on_response_prepare.extend([forbid_caching, cors.add_cors_headers, warn_of_unknown_fields])
 
     for handler_class in _HANDLER_CLASSES:
         app.router.add_routes(handler_class(context).routes())

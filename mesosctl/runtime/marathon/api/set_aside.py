@@ -32,6 +32,6 @@ class SetAsideRoutes:
         if key not in writer.archive.unreadable:
             raise ApiError(404, f"No record '{key}' is set aside; pass ?record= with an id from GET /v2/set-aside")
 
-        writer.write({key: None}, lambda: None)
+        writer.write({key: None}, then=lambda: None)  # the value None deletes the key
         await writer.flush()
         return web.Response(status=204)

@@ -28,13 +28,17 @@ def count_tasks(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, 
 def compute_task_statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> Json:
     """Return an app's `taskStats`: the statistics of four subsets of its tasks. Empty subsets are omitted."""
     scaled_at = parse_version(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
-    latest = config_version(app)
+    latest_config_version = config_version(app)
     subsets = {
         "startedAfterLastScaling": [
             instance for instance in instances if instance.task and instance.task.staged_at >= scaled_at
         ],
-        "withLatestConfig": [instance for instance in instances if config_version(instance.app) == latest],
-        "withOutdatedConfig": [instance for instance in instances if config_version(instance.app) != latest],
+        "withLatestConfig": [
+            instance for instance in instances if config_version(instance.app) == latest_config_version
+        ],
+        "withOutdatedConfig": [
+            instance for instance in instances if config_version(instance.app) != latest_config_version
+        ],
         "totalSummary": instances,
     }
     return {name: {"stats": _compute_subset_statistics(marathon, subset)} for name, subset in subsets.items() if subset}

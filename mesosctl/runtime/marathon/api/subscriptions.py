@@ -36,15 +36,16 @@ class Subscriptions:
         self._context.callbacks.remove(url)
         return await self._save_and_respond(request, url, "unsubscribe_event")
 
-    async def _save_and_respond(self, request: web.Request, url: str, kind: str) -> web.Response:
+    async def _save_and_respond(self, request: web.Request, url: str, event_type: str) -> web.Response:
         """Store the changed list of URLs, publish an event of the type `event_type`, and respond with that event."""
         context = self._context
-        context.writer.write(context.archive.set_subscribers(context.callbacks.urls), lambda: None)
+        changed_records = context.archive.set_subscribers(context.callbacks.urls)
+        context.writer.write(changed_records, then=lambda: None)
         await context.writer.flush()
 
         event = {"clientIp": request.remote or "", "callbackUrl": url}
-        context.bus.publish_now(kind, **event)
-        return make_json_response(request, {**event, "eventType": kind})
+        context.bus.publish_now(event_type, **event)
+        return make_json_response(request, {**event, "eventType": event_type})
 
     def _read_callback_url(self, request: web.Request) -> str:
         """Return the URL in `?callbackUrl=`. Raise ApiError if it is not an HTTP(S) URL, or if callbacks are off."""

@@ -94,8 +94,9 @@ class System:
         """
         context, flags = self._context, self._context.flags
         framework_id = context.archive.framework_id if context.core else None
+        master_flag_text = flags.declarations()["master"].kind.write(flags.master)
         config = {
-            "master": flags.declarations()["master"].kind.write(flags.master),
+            "master": master_flag_text,
             "failover_timeout": int(flags.failover_timeout),
             "framework_name": flags.framework_name,
             "ha": flags.ha,

@@ -90,7 +90,9 @@ class Tasks:
             if not _TASK_ID.fullmatch(id):
                 raise ApiError(400, f"Invalid task id {id}")
 
-        instances = list({instance.id: instance for instance in map(marathon.find_instance, ids) if instance}.values())
+        # Several ids can lead to the same instance, which is killed only once.
+        instances_by_id = {instance.id: instance for instance in map(marathon.find_instance, ids) if instance}
+        instances = list(instances_by_id.values())
         views = [render_task(marathon, instance) for instance in instances if instance.task and instance.agent]
         # This first checks that the caller may kill them. There is a deployment only with `scale`.
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)

@@ -125,9 +125,9 @@ def find_excessive_memory(old: RunSpec | None, new: RunSpec) -> Iterator[Violati
     An excessive limit is tolerated if the stored definition, `old`, already has an excessive limit that is at least as
     high.
     """
-    tolerated = max((memory.ceiling for memory in _find_high_limits(old)), default=0.0) if old else 0.0
+    tolerated_ceiling = max((memory.ceiling for memory in _find_high_limits(old)), default=0.0) if old else 0.0
     for memory in _find_high_limits(new):
-        if memory.ceiling > tolerated:
+        if memory.ceiling > tolerated_ceiling:
             fix = "set it to the MB that the task needs" if memory.request < 1 else "raise mem instead"
             rule = "no limit on memory" if memory.ceiling == math.inf else f"more than {BURST} times mem"
             yield Violation(memory.field, f"{rule} {_NEEDS_ADMIN}", fix=fix)
@@ -257,8 +257,10 @@ class _PrivilegeReview:
     def _is_own_volume(self, host_path: str) -> bool:
         """Whether a mount's source is a persistent volume of the same app, or a directory in one."""
         volumes = self._spec.volumes if isinstance(self._spec, app.App) and self._in_docker else ()
+        # A volume's directory in the sandbox is named by its `containerPath`. The source must begin with such a name.
         names = [(volume.containerPath,) for volume in volumes if volume.persistent]
-        return stays_in_sandbox(host_path) and PurePosixPath(host_path).parts[:1] in names
+        first_component = PurePosixPath(host_path).parts[:1]
+        return stays_in_sandbox(host_path) and first_component in names
 
     def _is_moved_volume(self, mount: app.AppVolume) -> bool:
         """Return whether a mount only gives a whole persistent volume a second name in the sandbox.

@@ -42,7 +42,7 @@ class VerdictRoutes:
 
     async def judge(self, request: web.Request) -> web.Response:
         """Do a dry run of the change in the request's body, and respond with the verdict."""
-        describe(request, changes=False)
+        describe(request, changes=False)  # the audit log records a dry run only if it is refused
         try:
             change = msgspec.convert(await read_json_body(request), Change)
         except msgspec.ValidationError as error:
@@ -54,7 +54,8 @@ class VerdictRoutes:
         review = ChangeReview(self._describe_cluster_services(), self._count_instances_with_volumes)
         await self._rehearse_tree(request, change, review)
 
-        jobs, presence = JobAdmission(self._context, request), Presence.NEW if change.create_only else Presence.ANY
+        jobs = JobAdmission(self._context, request)
+        presence = Presence.NEW if change.create_only else Presence.ANY  # whether a job may already exist
         for raw in change.jobs:
             jobs.rehearse(raw, presence, review)
             await _yield_to_other_requests(request)
@@ -67,36 +68,36 @@ class VerdictRoutes:
         that the previous request has produced. Then the warnings that depend on the cluster's present state are added.
         """
         admission = TreeAdmission(self._context, request, force=change.force)
-        old = new = self._context.marathon.root
-        restarted: set[str] = set()
+        old_root = new_root = self._context.marathon.root
+        restarted_ids: set[str] = set()
 
         for edits in split_into_requests(change):
-            rehearsed = await admission.rehearse(new, edits, review)
-            new = rehearsed.root
-            restarted.update(rehearsed.restarted)
+            rehearsed = await admission.rehearse(new_root, edits, review)
+            new_root = rehearsed.root
+            restarted_ids.update(rehearsed.restarted)
             await _yield_to_other_requests(request)
-        await asyncio.to_thread(review.compare, old, new, restarted)
+        await asyncio.to_thread(review.compare, old_root, new_root, restarted_ids)
 
         # Would the new instances of restarted apps find room?
         if not review.refusals:
-            specs = [spec for id in sorted(restarted) if (spec := find_spec(new, id))]
+            specs = [spec for id in sorted(restarted_ids) if (spec := find_spec(new_root, id))]
             review.warnings += await forecast_lack_of_room(
                 self._context, request.headers.get(hdrs.AUTHORIZATION), specs
             )
 
         # Would data be written outside the persistent volumes?
-        for id in sorted({*find_touched_specs(old, new), *restarted}):
-            if spec := find_spec(new, id):
+        for id in sorted({*find_touched_specs(old_root, new_root), *restarted_ids}):
+            if spec := find_spec(new_root, id):
                 review.warnings += predict_task_warnings(self._context.marathon, spec)
 
         # What would the loss of a host do to an app that must run only once?
-        for id in sorted({*find_touched_specs(old, new), *restarted, *map(read_id, change.apps)}):
-            if spec := find_spec(new, id):
-                review.warnings += warn_of_lost_host(find_spec(old, id), spec)
+        for id in sorted({*find_touched_specs(old_root, new_root), *restarted_ids, *map(read_id, change.apps)}):
+            if spec := find_spec(new_root, id):
+                review.warnings += warn_of_lost_host(find_spec(old_root, id), spec)
 
         # Could a restart start a second copy of a task that still runs on an unreachable host?
-        for id in sorted(restarted):
-            if (spec := find_spec(new, id)) and spec.instances and (hosts := self._find_awaited_hosts(id)):
+        for id in sorted(restarted_ids):
+            if (spec := find_spec(new_root, id)) and spec.instances and (hosts := self._find_awaited_hosts(id)):
                 review.warnings.append(warn_of_second_copy(id, hosts))
 
     def _find_awaited_hosts(self, app_id: str) -> set[str]:
@@ -120,9 +121,10 @@ class VerdictRoutes:
         Mesos.
         """
         marathon = self._context.marathon
-        unreported = IngressFacts() if marathon.has_ingress else None
+        # Until an ingress has reported its settings, the defaults are assumed.
+        default_settings = IngressFacts() if marathon.has_ingress else None
         return ClusterServices(
-            marathon.serving.facts() or unreported,
+            marathon.serving.facts() or default_settings,
             marathon.has_names,
             apache_mesos=self._context.flags.apache_mesos,
         )

@@ -50,7 +50,11 @@ def parse_embeds(values: Collection[str]) -> set[str]:
 
     A value may have any of `_PREFIXES`, as in `apps.tasks`, or none.
     """
-    embedded = {name.removeprefix(next(filter(name.startswith, _PREFIXES), "")) for name in values}
+    embedded: set[str] = set()
+    for name in values:
+        prefix = next((prefix for prefix in _PREFIXES if name.startswith(prefix)), "")
+        embedded.add(name.removeprefix(prefix))
+
     if FAILURES in embedded:
         embedded |= {LAST_FAILURE, TASKS, COUNTS, DEPLOYMENTS}
     if "count" in embedded:
