@@ -112,7 +112,7 @@ class HttpServer:
         self._host, self._port, self._prefix = parts.hostname, port or PORTS[parts.scheme], parts.path
         self.has_login = login is not None
         self._authorization = {"Authorization": login.header} if login else {}
-        self._tls = _create_tls_context(ca_file, authorities) if parts.scheme == "https" else None
+        self._tls = _load_tls_context(ca_file, authorities) if parts.scheme == "https" else None
         self._has_own_authorities = bool(ca_file or authorities)
         self._dial = dial or dial_directly
         self._advice = advice or {}
@@ -316,7 +316,7 @@ def dial_directly(host: str, port: int) -> socket.socket:
     return connection
 
 
-def _create_tls_context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
+def _load_tls_context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
     try:
         if ca_file is None:
             return client_tls.create_context(ca_pem=authorities)

@@ -83,7 +83,7 @@ class Machine:
                 on_line(line)
 
         host = Host(name="h1", address="192.0.2.1", roles=frozenset())
-        run = Mock(alive=[host], on_hosts=lambda stage, hosts, work, told: work(host))
+        run = Mock(alive=[host], on_hosts=lambda stage, hosts, work, shown: work(host))
         run.connection.return_value.run = execute
         found = search_accounts(run, BEN)
         assert not found.unsearched

@@ -127,8 +127,8 @@ class FakeWorkload:
         self.on_question(self.questions)
         values = answer_of("N")
         if self.is_answering:
-            values.line(f"N apps {answer({'apps': list(self.apps.values())})}")
-            values.line(f"N pods {answer([])}")
+            values.add_line(f"N apps {answer({'apps': list(self.apps.values())})}")
+            values.add_line(f"N pods {answer([])}")
             if "tell jobs" in program:
-                values.line(f"N jobs {answer(JOBS)}")
+                values.add_line(f"N jobs {answer(JOBS)}")
         return values

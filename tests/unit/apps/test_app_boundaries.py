@@ -45,8 +45,8 @@ def test_nothing_behind_the_commands_prints():
 
 def test_untyped_json_leaves_the_clients_only_as_a_definition_or_a_document():
     """Those have the names `Spec` and `Document`."""
-    among_clients = {"MarathonClient.request", "TaskAgent.call", "agent_json"}
-    foreign_protocols = {"TransientFramework.next_event", "session"}  # Mesos' own messages, and kazoo's client
+    among_clients = {"MarathonClient.request", "TaskAgent.call", "request_agent_json"}
+    foreign_protocols = {"TransientFramework.next_event", "open_session"}  # Mesos' own messages, and kazoo's client
     untyped = set()
     for path in CLIENTS:
         for owner in ast.parse(path.read_text()).body:

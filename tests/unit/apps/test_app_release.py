@@ -367,7 +367,7 @@ def test_a_log_that_marathon_may_not_read_comes_from_the_agent() -> None:
         return (200, answer) if answer else (403, {"message": "The master does not know this login"})
 
     with serving(route) as asked:
-        agents: Any = SimpleNamespace(of=lambda instance: HttpServer(asked.url))
+        agents: Any = SimpleNamespace(connect_to_agent=lambda instance: HttpServer(asked.url))
         logs = TaskLogs(MarathonClient([HttpServer(asked.url)]), lambda: agents)
         (listed,) = logs.list_sources("/web")
         assert logs.open_file("/web", listed.task, "stdout").last(5) == ["hi"]
@@ -435,7 +435,7 @@ def test_the_result_repeats_a_warning_about_data(monkeypatch: pytest.MonkeyPatch
     mount = {"volumes": [{"hostPath": "/srv/data", "containerPath": "data", "mode": "RW"}]}
     verdict = planned(Stored(), {"id": "/web", "cmd": "serve", "container": mount}).verdict
     monkeypatch.setattr(tracking, "fetch_app_access", lambda *_: AppAccess())
-    connection = SimpleNamespace(marathon=None, cluster=None, reachable=str)
+    connection = SimpleNamespace(marathon=None, cluster=None, resolve_task_address=str)
     tracker = tracking.DeploymentTracker(connection, print, tracking.WaitOptions(), risks=list_data_risks(verdict))
     tracker.last = tracking.Snapshot({"/web": SimpleNamespace(id="/web", addresses=(), crash_loop=None, wanted=1)})
     tracker.report(["/web"], tracking.Reached.DEPLOYED)

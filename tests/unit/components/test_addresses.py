@@ -97,7 +97,7 @@ def test_hosts_with_names_advertise_the_addresses_that_the_others_resolve(listin
 
     assert master_flags(cluster, first)["ip"] == MASTER
     assert (agent_flags(cluster, second)["ip"], agent_flags(cluster, second)["hostname"]) == (AGENT, agent)
-    assert {agent, AGENT} == set(cluster.vault.certified(agent).names)
+    assert {agent, AGENT} == set(cluster.vault.find_certificate(agent).names)
     assert not list(check_addresses(cluster, facts))
     assert not lines_of_hosts_file(cluster)
     assert Endpoints(cluster).resolve(second).address == agent
@@ -262,7 +262,7 @@ def test_a_successor_at_a_forwarded_port_renames_no_host(listing):
 
 def test_another_way_in_does_not_change_a_certificate(listing):
     def names(entry):
-        return surveyed(listing(MASTER, entry), host(MASTER), host(AGENT))[0].vault.certified("a1").names
+        return surveyed(listing(MASTER, entry), host(MASTER), host(AGENT))[0].vault.find_certificate("a1").names
 
     assert names("a1=203.0.113.5") == names("a1=prod-a")
 
@@ -315,7 +315,7 @@ class TestClusterOfAnEarlierRelease:
     def test_an_agent_below_masters_with_addresses_gets_its_address_into_its_certificate(self, listing):
         master = installed(host(MASTER, resolves=DNS), MASTER)
         cluster, _ = surveyed(listing(MASTER, "a.corp"), master, self.facts("a.corp", AGENT, AGENT))
-        assert AGENT in cluster.vault.certified("a.corp").names
+        assert AGENT in cluster.vault.find_certificate("a.corp").names
 
 
 class TestAgentAtANewAddress:

@@ -50,9 +50,12 @@ def test_a_host_s_own_trouble_is_not_taken_for_the_lack_of_marathon_whatever_it_
     assert (health.only_lacks_marathon, health.trouble) == (False, "h2: cannot write to /srv/Marathon")
 
 
-@pytest.mark.parametrize(("role", "component"), [(Role.NAMES, names), (Role.INGRESS, ingress)])
-def test_doctor_blames_only_the_host_that_has_the_trouble(role, component):
-    sound, troubled = (component.read(printed(role, trouble=trouble)) for trouble in ("", "cannot write"))
+@pytest.mark.parametrize(
+    ("role", "read", "judge"),
+    [(Role.NAMES, names.read, names.judge), (Role.INGRESS, ingress.parse_status, ingress.judge_ingress)],
+)
+def test_doctor_blames_only_the_host_that_has_the_trouble(role, read, judge):
+    sound, troubled = (read(printed(role, trouble=trouble)) for trouble in ("", "cannot write"))
     hosts = tuple(statuses(role, sound, troubled))
-    status = ClusterStatus(hosts=hosts, healths={role: component.judge(CLUSTER, hosts)})
+    status = ClusterStatus(hosts=hosts, healths={role: judge(CLUSTER, hosts)})
     assert [(cause.id, cause.hosts) for cause in diagnose(CLUSTER, {}, (), status)] == [(f"{role}-unhealthy", ("h2",))]

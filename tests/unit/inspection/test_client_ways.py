@@ -35,7 +35,7 @@ def urls(**faults):
 
 def test_a_url_fails_doctor_unless_its_app_is_suspended_or_listed_already():
     ways = urls(good="", suspended="no-task", crashing="task", blocked="task", wrong="certificate")
-    assert [cause.text for cause in ways.causes(troubled_apps={"/crashing", "/wrong"})] == [
+    assert [cause.text for cause in ways.find_causes(troubled_apps={"/crashing", "/wrong"})] == [
         "h1: blocked.example.com/ of /blocked: why",
         "h1: wrong.example.com/ of /wrong: why",
     ]

@@ -48,7 +48,7 @@ def look_again(monkeypatch):
             asked.append(host.name)
             answer = answer_of("N")
             for line in lines:
-                answer.line(f"N {line}")
+                answer.add_line(f"N {line}")
             return answer
 
         monkeypatch.setattr(second_look, "ask_one", ask_one)
@@ -57,7 +57,7 @@ def look_again(monkeypatch):
             facts=facts,
             alive=CLUSTER.hosts,
             options=SimpleNamespace(host_timeout=1),
-            on_hosts=lambda stage, hosts, work, told: list(map(work, hosts)),
+            on_hosts=lambda stage, hosts, work, shown: list(map(work, hosts)),
         )
         second_look.confirm_findings(run)
         return facts, len(asked)

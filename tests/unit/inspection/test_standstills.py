@@ -53,7 +53,7 @@ def answer_with_a_held_database(seconds):
 def test_a_hold_that_never_expires_is_not_green():
     status = status_from(answer_with_a_held_database(None))
     assert (status.is_working, status.green, causes(status)) == (True, False, [("held", ("/db",))])
-    assert status.document()["marathon"]["held_apps"] == ["/db"]
+    assert status.to_document()["marathon"]["held_apps"] == ["/db"]
     assert any("a restore holds apps stopped" in line for line in status_table._format_summary(CLUSTER, status))
 
 

@@ -70,7 +70,7 @@ def test_the_document_has_a_summary_of_each_diagnosis_even_if_its_details_are_un
     word = base64.b64encode(gzip.compress(json.dumps({"diagnoses": [known, known | {"failing": 1}]}).encode())).decode()
     state = marathon.parse_status(answer("marathon leader", f"diagnoses {word}"))
     status = replace(status_with(*state.troubled), hosts=(HostStatus(host="m1", standings={Role.MARATHON: state}),))
-    document = json.loads(json.dumps(status.document()))
+    document = json.loads(json.dumps(status.to_document()))
     assert document["marathon"]["troubled"] == [
         summary | {"running": 2, "desired": 3, "hosts": ["a1"]},
         summary | {"running": 0, "desired": 0, "hosts": []},

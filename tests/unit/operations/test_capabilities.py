@@ -104,7 +104,10 @@ def test_exec_needs_ssh_only_for_docker_tasks_of_other_agents(monkeypatch):
         state = {"frameworks": [{"executors": [{"container": "c1", "tasks": [task]}]}]}
         monkeypatch.setattr(TaskAgent, "_fetch_state", lambda agent: state)
         connection = SimpleNamespace(
-            cluster=cluster_with(distribution), marathon=None, command=str, agent_of=lambda *_: object
+            cluster=cluster_with(distribution),
+            marathon=None,
+            format_command=str,
+            make_agent_client_factory=lambda *_: object,
         )
         return type(app_exec.find_exec_target(connection, "web", instance="h1", container=None, agent_user=None).open())
 

@@ -72,7 +72,7 @@ def test_a_plain_app_and_a_plain_pod_arrive_as_they_are(cluster):
     values = app() | {"pod:/p": "v1", "pod:/p@v1": parse_pod({"id": "/p", "containers": [container]})}
     arrived = arrival(cluster, values)
     assert arrived.data == Data({}, nodes(values))
-    assert [refusal.id for refusal in arrived.refusals()] == ["gained-rights"]
+    assert [refusal.id for refusal in arrived.find_refusals()] == ["gained-rights"]
 
 
 @pytest.mark.parametrize(
@@ -145,7 +145,7 @@ def test_a_running_task_stays_although_apaches_masters_list_no_agents():
 def test_a_risk_is_listed_but_need_not_be_accepted(cluster):
     arrived = arrival(cluster, app(container=DOCKER))
     assert [(risk.names, "`exec`" in risk.what) for risk in arrived.risks] == [(["/db"], True)]
-    assert [refusal.id for refusal in arrived.refusals()] == ["gained-rights"]
+    assert [refusal.id for refusal in arrived.find_refusals()] == ["gained-rights"]
 
 
 def test_each_obstacle_is_listed_once(cluster):

@@ -76,7 +76,7 @@ def test_an_update_of_docker_drains_no_host_that_lacks_it():
 def test_the_plan_names_volumes_runs_of_jobs_the_only_ingress_and_the_size_of_batches():
     placed = occupancy(app("/db", ["a3"], volume_sizes=[16]), runs={"a3": (ActiveRun("dump", "7"),)})
     turns = [turn("a1"), turn("a2", Role.INGRESS), turn("a3"), turn("a4")]
-    turns = [replace(each, moves=placed.moves(each.host)) for each in turns]
+    turns = [replace(each, moves=placed.plan_drain(each.host)) for each in turns]
     cluster = SimpleNamespace(with_role=lambda role: [each.host for each in turns if each.host.has(role)])
     lines = _describe_plan(PatchPlan(pending=True, turns=turns, is_resumed=False, batch_size=5), cluster)
     assert list(map(click.unstyle, lines))[1:] == [

@@ -52,12 +52,12 @@ def test_an_interrupted_turn_is_finished_first():
 
 def test_an_app_with_a_volume_is_announced_but_not_refused():
     planned = turn("a1", draining(volume_sizes=[16]))
-    assert (planned.down, list(planned.refusals())) == (["/app"], [])
+    assert (planned.down, list(planned.find_refusals())) == (["/app"], [])
 
 
 @pytest.mark.parametrize(("free", "refused"), [(1.0, []), (0.5, ["no-room"])])
 def test_a_task_that_fits_nowhere_is_refused(free, refused):
-    assert [refusal.id for refusal in turn("a1", draining(free=free)).refusals()] == refused
+    assert [refusal.id for refusal in turn("a1", draining(free=free)).find_refusals()] == refused
 
 
 @pytest.mark.parametrize(

@@ -32,7 +32,8 @@ class Hosts:
         context = MagicMock(action="patch", on=self._on)
         context.apis().__enter__().master().agents.return_value = self._placed.agents
         planned = [
-            Turn(host=host(each), needs=Needs(updates=updates), moves=self._placed.moves(host(each))) for each in names
+            Turn(host=host(each), needs=Needs(updates=updates), moves=self._placed.plan_drain(host(each)))
+            for each in names
         ]
         return turns.Batch(context, planned, timeout=0).take_turns([])
 

@@ -63,8 +63,8 @@ def marathon_leader_context(ca_file):
 
 
 CLIENTS = {
-    "--ca-file": lambda ca_file: http._create_tls_context(ca_file, ""),
-    "mesos.tls.ca": lambda ca_file: http._create_tls_context(None, ca_file.read_text()),
+    "--ca-file": lambda ca_file: http._load_tls_context(ca_file, ""),
+    "mesos.tls.ca": lambda ca_file: http._load_tls_context(None, ca_file.read_text()),
     "download": lambda ca_file: client_tls.create_system_context([ca_file.read_text()]),
     "libprocess": lambda ca_file: tls.load_client_tls(libprocess_variables(ca_file)).context,
     "marathon": marathon_leader_context,

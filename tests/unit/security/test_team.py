@@ -404,7 +404,7 @@ def test_app_commands_follow_a_rotation(team, monkeypatch):
     assert Login(OPERATOR, current.passwords[OPERATOR]).header.encode() in sent[0]
 
 
-@pytest.mark.parametrize("step", [(load, "load_inventory"), (catch_up, "_ask")], ids=["reading", "asking"])
+@pytest.mark.parametrize("step", [(load, "load_inventory"), (catch_up, "_gather_facts")], ids=["reading", "asking"])
 def test_a_clone_uses_the_secrets_that_a_parallel_command_has_just_stored(team, monkeypatch, step):
     """Without stored secrets, reading the inventory makes up new ones."""
     original = getattr(*step)
