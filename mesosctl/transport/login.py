@@ -4,11 +4,11 @@
 If a login fails, the error lists what was tried. The order is:
 
 1. The keys that are configured for this host.
-2. The agent's keys, the cluster's key (which mesosctl keeps on the control machine), and the user's default keys.
-   Among these, a key that another host has accepted goes first. An agent full of keys thus costs only one attempt
-   per host, which matters because servers disconnect after six.
-3. The nodes' key, which is the key that the masters hold for logging in to the other hosts. It is tried only when
-   mesosctl runs on a master, and only if that key is allowed to open a shell.
+2. The agent's keys, the cluster's key (which mesosctl keeps on the machine that it runs on), and the user's default
+   keys. Among these, a key that another host has accepted goes first. An agent full of keys thus costs only one
+   attempt per host, which matters because servers disconnect after six attempts.
+3. The node key, which the masters hold for logging in to the other hosts. It is tried only when mesosctl runs on a
+   master, and only if the hosts allow that key to open a shell (`may_use_node_key`).
 4. The password.
 
 No key is offered to a server twice.
@@ -67,7 +67,7 @@ TOO_MANY_KEYS = "set ssh.key to the right key, because the server allows few att
 
 
 class LockedKey(Exception):
-    """A key file that cannot be used."""
+    """A key file cannot be read, parsed or decrypted."""
 
 
 class EncryptedKey(LockedKey):
@@ -146,7 +146,7 @@ class Certificate:
 
 
 class Keyring:
-    """Loads the private keys for a run, and decides in which order a server is offered them.
+    """Loads the private keys that one command needs, and decides in which order a server is offered them.
 
     Each file is read once, whatever the number of hosts. All threads share one keyring.
     """
@@ -163,8 +163,9 @@ class Keyring:
         self._prompts = current_prompts()
 
     def load(self, identity: SshIdentity) -> PKey | None:
-        """Return the key in a file, or None if the file does not exist. Raise LockedKey if it cannot be read or
-        decrypted.
+        """Return the key in a file, or None if the file does not exist.
+
+        Raise UnusableKey if the file cannot be read or decrypted.
         """
         with self._lock:
             if identity.path not in self._files:
@@ -211,8 +212,8 @@ class Keyring:
         for candidate in host_candidates:
             yield from _pair_with_certificates(candidate, certificates)
 
-        # The SSH agent may hold the nodes' key too, so it is filtered out here. If that key is restricted, sshd would
-        # accept it but give no shell.
+        # The SSH agent may hold the node key too, so that key is filtered out here. If the hosts restrict the node key,
+        # sshd would accept it but give no shell.
         node_candidates = self._load_node_key()
         excluded_keys = {candidate.key.asbytes() for candidate in (*host_candidates, *node_candidates)}
         shared = [
@@ -220,6 +221,7 @@ class Keyring:
             for candidate in self._iter_shared_keys(endpoint, problems)
             if candidate.key.asbytes() not in excluded_keys
         ]
+        # The most recently accepted key sorts first.
         for candidate in sorted(shared, key=lambda candidate: candidate.key.asbytes() != self._favourite):
             yield from _pair_with_certificates(candidate, certificates)
 
@@ -272,7 +274,7 @@ class Keyring:
                 yield Candidate(f"key {path}", loaded)
 
     def _load_node_key(self) -> list[Candidate]:
-        """Return a list with the nodes' key, or an empty list. Only root on a master has that key."""
+        """Return a list with the node key, or an empty list. Only root on a master has that key."""
         path = Path("~", NODE_KEY).expanduser()
         try:
             key = self.load(SshIdentity(path))
@@ -376,8 +378,9 @@ def _pair_with_certificates(candidate: Candidate, certificates: Iterable[Certifi
 
 
 def _copy_with_certificate(key: PKey, blob: PublicBlob | None) -> PKey:
-    """Return a copy of the key with another certificate, or with none. Threads share the original, so it must not
-    change.
+    """Return a copy of the key with another certificate, or with none.
+
+    Threads share the original key, so it must not change.
     """
     copied = AgentKey(key.agent, key.blob, key.comment) if isinstance(key, AgentKey) else copy.copy(key)
     copied.public_blob = blob
@@ -398,7 +401,7 @@ def _read_public_key(path: Path) -> bytes | None:
 def _read_key(path: Path, passphrase: str) -> PKey | None:
     """Return the private key in a file, or None if there is no such file.
 
-    Raise EncryptedKey if the passphrase is missing or wrong, and LockedKey if the file cannot be used for another
+    Raise EncryptedKey if the passphrase is missing or wrong, and UnusableKey if the file cannot be used for another
     reason.
     """
     try:
@@ -408,7 +411,7 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
     except OSError as error:
         raise LockedKey(f"key {path} cannot be read ({error.strerror})") from None
     except (PasswordRequiredException, TypeError):
-        # The passphrase is meant for another key, and this one is not encrypted.
+        # If a passphrase was given, this error means that the key is not encrypted. The passphrase is for another key.
         if passphrase:
             return _read_key(path, "")
         raise EncryptedKey(f"key {path} is encrypted and no passphrase is given") from None
@@ -426,6 +429,7 @@ class LoginHistory:
     """
 
     tried: list[str] = field(default_factory=list)
+    """The labels of the keys that were offered, and "password" once a password was sent."""
     refused_keys: set[bytes] = field(default_factory=set)
     methods: tuple[str, ...] = ()
     """The authentication methods that the server allows. Empty until it has listed them."""
@@ -457,6 +461,7 @@ class SshLogin:
 
         The error's cause is usually `authentication` or `passphrase`.
         """
+        # An earlier connection may have been cut off before the server listed its authentication methods.
         if self.history.farewell:
             self._ask_for_methods(transport)
 
@@ -546,6 +551,7 @@ class SshLogin:
             self.keyring.list_encrypted_keys(self.endpoint) if hung_up or "publickey" in history.methods else []
         )
         is_cut_short = "too many" in transport.farewell.lower() and "password" not in history.tried
+
         fixes = [UNLOCK] if encrypted_keys else []
         if is_cut_short and not self.endpoint.identities:
             fixes.append(TOO_MANY_KEYS)

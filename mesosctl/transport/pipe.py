@@ -14,7 +14,7 @@ from contextlib import AbstractContextManager
 from mesosctl.transport.session import CommandSession
 
 BATCH, BATCH_SECONDS = 2**19, 0.002
-"""If a download has fewer than BATCH bytes waiting, it sleeps for BATCH_SECONDS to collect more.
+"""While fewer than BATCH bytes are waiting, `Pipe.rest` sleeps for BATCH_SECONDS to collect more.
 
 Waking its thread for each packet would cost more than handling the data.
 """
@@ -28,8 +28,8 @@ class Pipe:
     ) -> None:
         """Wrap a session that appends its standard output to `arrived`.
 
-        Every operation runs inside the context manager that `watched` returns. It turns the session's failures into
-        TransportError.
+        Every operation runs inside the context manager that `translate_errors` returns, which turns the session's
+        failures into TransportError.
         """
         self._session = session
         self._arrived = arrived
@@ -61,6 +61,7 @@ class Pipe:
                     session.pump()
                 while arrived:
                     yield arrived.popleft()
+                # The time that the caller spent on the output must not count as silence of the server.
                 session.reset_silence_timer()
 
             session.finish()
@@ -75,6 +76,7 @@ class Pipe:
     def write(self, data: bytes) -> None:
         """Send data to the script's standard input. The data is dropped if the script has ended."""
         with self._watched():
+            # The reading thread takes the script's output, so `send` must not.
             self._session.send(data, has_reader=True)
 
     def end_input(self) -> None:

@@ -34,6 +34,8 @@ def log_in(
 
     `connect` makes one attempt, with a typed password or "". Raise TransportError if no attempt succeeds.
     """
+    # A bastion's name may already begin with `user@`. Hosts share a typed password if they have the same user, but each
+    # bastion is asked about separately.
     login = f"{endpoint.user}@{endpoint.name.rpartition('@')[2]}"
     question = Question(Purpose.BASTION, login) if endpoint.bastion else Question(Purpose.LOGIN, endpoint.user)
     has_password = bool(endpoint.password and endpoint.password.value)
@@ -68,13 +70,15 @@ def log_in(
     if known_password and may_ask:
         prompts.reject(question, login)
 
-    # Then ask for the passphrases of encrypted keys, unless the operator has already typed a usable password.
+    # Then ask for the passphrases of encrypted keys. Skip that if the operator typed a password at the start of the
+    # command (`typed_ahead`), and the server accepts passwords.
     if question.purpose not in prompts.typed_ahead or not refusals[0].takes_password:
         for key in refusals[0].encrypted_keys:
             if try_unlock(key) and try_login(""):
                 return opened[0]
 
-    # Finally ask for a password, unless the inventory has one, or the server accepts none.
+    # Finally ask for a password. Give up instead if the inventory has one, if the server accepts none, or if the known
+    # password has just failed and no other may be asked for.
     has_no_other_password = bool(known_password) and not may_ask
     if has_password or not refusals[-1].takes_password or has_no_other_password:
         raise refusals[-1]

@@ -2,8 +2,8 @@
 
 A question stays open until a host accepts an answer, or until the attempts are used up. While it is open, only one host
 at a time tries an answer, and the others wait. The reason is that accounts may live in a directory such as LDAP, where
-a typo that many hosts try would lock the account. For the same reason, a host that has rejected the accepted answer is
-not sent it again.
+a typo that many hosts try would lock the account. An answer that one host has accepted is then tried on the others. If
+one of them rejects it, that host is not sent the answer again, for the same reason.
 """
 
 from __future__ import annotations
@@ -33,6 +33,8 @@ class Purpose(Enum):
 
 
 class Question(NamedTuple):
+    """Identifies a secret that the operator may be asked for. All hosts with an equal `Question` share one answer."""
+
     purpose: Purpose
     subject: Hashable
     """What the hosts that share the answer have in common: a user, or a key file."""
@@ -69,11 +71,11 @@ class Prompts:
     def __init__(self, terminal: Terminal | None = None) -> None:
         self.terminal = terminal
         self.typed_ahead: dict[Purpose, str] = {}
-        """The passwords that the operator typed at the start of the command, because of the options -k and -K."""
+        """The passwords that the operator typed at the start of the command: for SSH (option -k), and for sudo (-K)."""
         self.logged_in: set[str] = set()
-        """The servers that have accepted a login.
+        """The servers that have accepted a login, as `user@host`.
 
-        If one of them refuses later, for example while it boots, nothing is asked, so that the run does not stall.
+        If one of them refuses later, for example while it boots, nothing is asked, so that the command does not stall.
         """
         self._answers: dict[Question, _Answers] = {}
 
@@ -159,6 +161,7 @@ def _try_new_answers(answers: _Answers, host: str, works: Callable[[str], bool],
 
 
 _command_prompts: list[Prompts] = []
+"""A stack with the `Prompts` of each open `share_prompts` block."""
 
 
 @contextmanager

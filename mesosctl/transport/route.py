@@ -1,9 +1,9 @@
-"""Decides whether the control machine connects to a cluster's services directly or through an SSH tunnel.
+"""Decides whether this machine connects to a cluster's services directly or through an SSH tunnel.
 
 Every client of a service, such as Marathon or the master, opens its connections with `Routes.dial`. The decision is
-based on how SSH reaches the host. If SSH connects straight to the address that the other hosts use for it, a direct
-connection should work too. Otherwise that address probably means nothing on this machine, or belongs to another
-machine.
+based on how SSH reaches the host. `Host.address` is the address that the other hosts use for it. If SSH connects
+straight to that address, a direct connection should work too. Otherwise the address probably cannot be reached from
+this machine, or leads to a different machine.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 OWN_HOST_KEYS = Path("/etc/ssh")
 SSH_PORT = 22
 _ANSWERABLE = ("authentication", "passphrase")
-"""The causes of failed logins that a typed password may remove."""
+"""The values of `TransportError.cause` for which a typed password or passphrase may help."""
 
 
 class Way(Enum):
@@ -49,11 +49,13 @@ class Routes:
     def __init__(self, cluster: DeclaredCluster, *, via_ssh: bool = False) -> None:
         self._cluster = cluster
         self._endpoints = Endpoints(cluster)
+        # `ssh.address` is set only if this machine cannot reach a host at the host's own address.
         self._always_tunnels = via_ssh or any(host.ssh.address for host in cluster.hosts)
         self._ways: dict[str, Way] = {}
         self._way_after_failed_tunnel: Way | None = None
         """Replaces TUNNEL_FIRST once a tunnel has failed, so that a command does not repeat a failing login."""
         self._forwarders: dict[bool, Forwarder] = {}
+        """The openers of tunnels, by whether they may prompt for passwords."""
         self._lock = threading.Lock()
 
     def find_way(self, host: Host) -> Way:
@@ -63,8 +65,9 @@ class Routes:
         return self._ways[host.name]
 
     def dial(self, address: str, port: int) -> socket.socket:
-        """Connect to a port of a host, which is given by name or address. Raise OSError or TransportError on
-        failure.
+        """Connect to a port of a host, which is given by name or address.
+
+        Raise OSError or TransportError on failure.
         """
         way = Way.TUNNEL if self.is_remote_loopback(address) else self.find_way(self._find_host(address))
         if way is Way.TUNNEL_FIRST:
@@ -118,8 +121,9 @@ class Routes:
         return connection
 
     def _get_forwarder(self, *, may_ask: bool) -> Forwarder:
-        """Return the shared opener of tunnels, creating it on first use. `may_ask` allows it to prompt for
-        passwords.
+        """Return the shared opener of tunnels, creating it on first use.
+
+        `may_ask` allows it to prompt for passwords.
         """
         # Imported here, because importing Paramiko takes longer than many commands do.
         from mesosctl.transport.tunnel import Forwarder
@@ -132,8 +136,8 @@ class Routes:
     def _find_host(self, address: str) -> Host:
         """Return the inventory's host with this name or address.
 
-        For an unknown address, such as one that the cluster has reported, return the first server, so that the address
-        is reached in the same way as that server.
+        An address that the cluster has reported may be unknown to the inventory. It is reached in the same way as the
+        first host that runs Marathon, or else the first master, or else the first host, so that host is returned.
         """
         servers = self._cluster.with_role(Role.MARATHON) or self._cluster.with_role(Role.MASTER) or self._cluster.hosts
         return find_cluster_host(self._cluster, address) or servers[0]

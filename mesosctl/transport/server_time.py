@@ -11,8 +11,9 @@ from contextlib import suppress
 from email.utils import mktime_tz, parsedate_tz
 
 NOISE_SECONDS = 5.0
-"""Up to this difference, the local clock is trusted, because `Date` has only whole seconds and a response takes
-time.
+"""Up to this difference from the servers' clocks, the local clock is trusted.
+
+`Date` has only whole seconds, and a response takes time to arrive.
 """
 
 _ahead: dict[str, float] = {}

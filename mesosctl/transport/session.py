@@ -2,11 +2,12 @@
 
 The calling thread transfers the command's input and both of its outputs. The command may write before it has read all
 its input, and may write to both streams, so the code never waits for just one of them, which could deadlock. It waits
-for events instead of polling, and pings a server that stays silent.
+for events instead of polling, and pings a server that stays silent. A server that stays silent for a minute counts as
+lost.
 
 `SshProtocol` configures Paramiko for many short sessions at once. This package relies on private parts of Paramiko, so
-pyproject.toml bounds its version. They are `_send_user_message` and `_log` here; `_kex_info`, `_preferred_kex` and
-`_parse_kex_init` in `algorithms`; and the agent's `_send_message` in `login`.
+pyproject.toml bounds its version. Those parts are `_send_user_message` and `_log` here; `_kex_info`, `_preferred_kex`
+and `_parse_kex_init` in `algorithms`; and the agent's `_send_message` in `login`.
 """
 
 from __future__ import annotations
@@ -33,13 +34,14 @@ RSA_SIGNATURES = ("rsa-sha2-512", "rsa-sha2-256")
 
 
 class QuietPacketizer(Packetizer):
-    """A Paramiko packetizer without a timer thread for the handshake, because `BufferedSocket` enforces that time
-    limit.
+    """A Paramiko packetizer without a timer thread for the handshake.
+
+    `BufferedSocket` enforces that time limit instead.
     """
 
     login_methods: tuple[str, ...] = ()
-    """The methods that the server listed when it last refused a login (RFC 4252, 5.1). Paramiko does not expose
-    them.
+    """The methods that the server listed when it last refused a login (RFC 4252, 5.1), which Paramiko does not
+    expose.
     """
 
     def read_message(self) -> tuple[int, Message]:
@@ -120,8 +122,9 @@ class SshProtocol(NegotiatingTransport):
         options.ciphers = sorted(options.ciphers, key=lambda name: "gcm" not in name)
 
     def _log(self, level: int, msg: Any, *args: Any) -> None:
-        """Record the reason for a disconnect, and ignore the rest of Paramiko's log, which also arrives as
-        exceptions.
+        """Record the reason for a disconnect, and ignore the rest of Paramiko's log.
+
+        The errors in that log also arrive as exceptions.
         """
         if str(msg).startswith("Disconnect ("):
             self.farewell = str(msg).partition("): ")[2]
@@ -251,16 +254,17 @@ class CommandSession:
         self.forget_errors()
 
     def reset_silence_timer(self) -> None:
-        """Count the server's silence from now on. Call this when the server had to wait for us, and so had nothing to
-        send.
+        """Count the server's silence from now on.
+
+        Call this when the server had to wait for us, and so had nothing to send.
         """
         self._resumed = time.monotonic()
 
     def send(self, data: bytes, *, has_reader: bool = False) -> bool:
         """Write all of `data` to the command's standard input. Return False if the command has stopped reading.
 
-        While the command accepts no data, this reads its output and watches the connection. Set `has_reader` if another
-        thread does that.
+        While the command accepts no data, this method reads the command's output and watches the connection. Set
+        `has_reader` if another thread does both.
         """
         view = memoryview(data)
         while view:
@@ -276,7 +280,8 @@ class CommandSession:
                     return False
                 raise
 
-            # The command may be blocked on writing its output, and will read on only after that has been taken.
+            # The command may be blocked on writing its output. It reads more input only after that output has been
+            # taken.
             if sent == 0 and not has_reader:
                 self.pump()
                 self._check_alive()
@@ -354,8 +359,9 @@ class CommandSession:
         return max(0.0, min(longest, self.deadline - time.monotonic()))
 
     def _check_alive(self) -> None:
-        """Raise if the deadline has passed or the server has been silent for too long. Ping it after a shorter
-        silence.
+        """Raise if the deadline has passed or the server has been silent for too long.
+
+        After a shorter silence, ping the server.
         """
         now = time.monotonic()
         if now >= self.deadline:

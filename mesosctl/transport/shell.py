@@ -5,6 +5,9 @@ open in a loop, and starts a new `sh` for each program. The programs share nothi
 
 A program is sent only after the previous one has ended, because `sh` reads ahead. A program that fails ends the
 session, since it may have left some of its input unread.
+
+Two random lines frame a program's output. The "greeting" is printed just before the program starts, and separates its
+output from what the login has printed. The "marker" is printed after the program has succeeded.
 """
 
 from __future__ import annotations
@@ -19,8 +22,9 @@ from mesosctl.transport.sudo import Greeting
 ONE_PROGRAM = "exec sh -s"
 """The command of a session that runs a single program, which lasts until the end of the input."""
 PROGRAMS = 'while read -r marker; do sh -s || exit; echo "$marker"; done'
-"""The command of a reusable session. Each program is preceded by a marker line, which is echoed when it has
-succeeded.
+"""The command of a reusable session.
+
+It reads a marker line before each program, and echoes that line when the program has succeeded.
 """
 GREETING = 10.0
 """The seconds to wait for a program to start, before the session's input is closed.
@@ -37,7 +41,8 @@ def ends_itself(program: str) -> bool:
 class ProgramRun:
     """Sends one program to a session, and passes its output on line by line.
 
-    The session's command must be `PROGRAMS` if the program `ends_itself`, and `ONE_PROGRAM` otherwise.
+    The session's command must be `PROGRAM_LOOP_COMMAND` if the program `ends_with_exit`, and `SINGLE_PROGRAM_COMMAND`
+    otherwise.
     """
 
     def __init__(self, program: str, on_line: Callable[[str], None]) -> None:
@@ -93,7 +98,7 @@ class ProgramRun:
         return status
 
     def _wait_for_start(self, session: CommandSession) -> bool:
-        """Wait up to `GREETING` seconds for the program to begin, and return whether it has."""
+        """Wait up to `START_TIMEOUT_SECONDS` for the program to begin, and return whether it has."""
         deadline, session.deadline = session.deadline, min(session.deadline, time.monotonic() + GREETING)
         try:
             while not self.has_begun and session.wait():

@@ -1,7 +1,7 @@
 """Provides the sockets under SSH connections: over TCP (`Connector`), or through a ProxyCommand (`ProxyCommandSocket`).
 
 `BufferedSocket` sits between Paramiko and such a socket, or a bastion's forwarded channel. On its own, Paramiko reads
-each packet in two or three small pieces, and wakes up every 0.1 s. The wrapper reduces that to one system call per
+each packet in two or three small pieces, and wakes up every 0.1 s. `BufferedSocket` reduces that to one system call per
 burst and one wake-up per minute. It also gives up on a server that stays silent during login. Any thread can close it,
 which ends every blocked read and write at once.
 """
@@ -50,8 +50,9 @@ class Stream(Protocol):
 
 
 class SilentPeer(OSError):
-    """The server was silent for too long during login. This is no TimeoutError, because Paramiko would retry after
-    one.
+    """The server was silent for too long during login.
+
+    This is no TimeoutError, because Paramiko would retry after one.
     """
 
 
@@ -143,7 +144,7 @@ class Connector:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._dialling: set[socket.socket] = set()
-        # A connection per host stays open for the whole run, and the usual limit is 1,024 files.
+        # A connection per host stays open for the whole command, and the usual limit is 1,024 files.
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         with contextlib.suppress(ValueError, OSError):
             resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, FILES)), hard))
@@ -243,8 +244,8 @@ def _look_up_addresses(address: str, port: int, flags: int) -> list[AddressInfo]
 
 def _set_tcp_options(sock: socket.socket) -> None:
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    # A host that lost power does not close its connections: the kernel probes it after 15 s of silence, and gives up
-    # after STALL.
+    # A host that lost power does not close its connections. So the kernel probes it after 15 s of silence, and gives up
+    # after STALL_SECONDS.
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for option, value in (
         ("TCP_KEEPIDLE", 15),
@@ -320,9 +321,7 @@ class ProxyCommandSocket(socket.socket):
             self._process.send_signal(signal.SIGHUP)
 
     def wait_for_errors(self, timeout: float) -> str | None:
-        """Wait up to `timeout` seconds for the program to exit, and return its standard error, or None if it still
-        runs.
-        """
+        """Wait up to `timeout` seconds for the program to exit. Return its standard error, or None if it still runs."""
         if not self._ended.wait(timeout):
             return None
         return self._errors.decode("utf-8", "replace").strip()
