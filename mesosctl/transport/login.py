@@ -136,13 +136,13 @@ class Certificate:
 
         A certificate contains the fields of its public key, right after its type and a nonce.
         """
-        message = Message(self.blob.key_blob)
-        message.get_string()
-        message.get_string()
-        plain = Message(key.asbytes())
-        plain.get_string()
-        fields: bytes = plain.get_remainder()
-        return bool(fields) and message.get_remainder().startswith(fields)
+        certificate = Message(self.blob.key_blob)
+        certificate.get_string()  # skip the type
+        certificate.get_string()  # skip the nonce
+        public_key = Message(key.asbytes())
+        public_key.get_string()  # skip the type
+        fields: bytes = public_key.get_remainder()
+        return bool(fields) and certificate.get_remainder().startswith(fields)
 
 
 class Keyring:
@@ -361,8 +361,8 @@ def _read_certificates(paths: Iterable[Path], problems: list[str]) -> Iterator[C
 
 def _pair_with_certificates(candidate: Candidate, certificates: Iterable[Certificate]) -> Iterator[Candidate]:
     """Yield a key with each certificate that was issued for it, and then the key alone."""
+    # Paramiko sets `public_blob` if it has found a certificate next to the key file.
     adjacent_certificate = candidate.key.public_blob
-    # Paramiko has loaded a certificate that lies next to the key file.
     if adjacent_certificate is not None:
         yield Candidate(f"{candidate.label} with its certificate", candidate.key)
     for certificate in certificates:
@@ -370,11 +370,11 @@ def _pair_with_certificates(candidate: Candidate, certificates: Iterable[Certifi
             yield Candidate(
                 f"{candidate.label} with {certificate.path}", _copy_with_certificate(candidate.key, certificate.blob)
             )
-    yield (
-        candidate
-        if adjacent_certificate is None
-        else Candidate(candidate.label, _copy_with_certificate(candidate.key, None))
-    )
+
+    if adjacent_certificate is None:
+        yield candidate
+    else:
+        yield Candidate(candidate.label, _copy_with_certificate(candidate.key, None))
 
 
 def _copy_with_certificate(key: PKey, blob: PublicBlob | None) -> PKey:
@@ -468,7 +468,7 @@ class SshLogin:
         steps = [self._try_password] if self._should_skip_keys() else [self._try_keys, self._try_password]
         try:
             if transport.is_authenticated() or any(step(transport) for step in steps):
-                return []
+                return []  # Paramiko expects a list of the attempts, which nothing here uses
         except AuthenticationException as error:
             if "timeout" in str(error).lower():
                 raise
@@ -547,9 +547,9 @@ class SshLogin:
         self._ask_for_methods(transport)
         history.farewell = transport.farewell or history.farewell
 
-        encrypted_keys = (
-            self.keyring.list_encrypted_keys(self.endpoint) if hung_up or "publickey" in history.methods else []
-        )
+        # A passphrase can help only if the server accepts keys. If it has hung up, assume that it does.
+        may_accept_keys = hung_up or "publickey" in history.methods
+        encrypted_keys = self.keyring.list_encrypted_keys(self.endpoint) if may_accept_keys else []
         is_cut_short = "too many" in transport.farewell.lower() and "password" not in history.tried
 
         fixes = [UNLOCK] if encrypted_keys else []
@@ -565,7 +565,8 @@ class SshLogin:
 
         cause = "passphrase" if encrypted_keys and self.endpoint.identities else "authentication"
         refusal = LoginRefused(cause, self._describe_failure(), host=self.endpoint.host, fix=fix)
-        refusal.takes_password, refusal.encrypted_keys = history.takes_password, encrypted_keys
+        refusal.takes_password = history.takes_password
+        refusal.encrypted_keys = encrypted_keys
         refusal.is_cut_short = is_cut_short
         return refusal
 

@@ -43,13 +43,13 @@ def format_own_login_advice(endpoint: SshEndpoint) -> str:
     """Return advice with the commands, one on each line, that authorize a key which mesosctl will offer."""
     offered = [identity.path for identity in endpoint.identities]
     offered += [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]
-    existing = next((path for path in offered if path.suffix != ".pub" and os.path.exists(path)), None)
-    key = shlex.quote(str(existing)) if existing else f"~/.ssh/{DEFAULT_KEYS[0]}"
+    existing_key = next((path for path in offered if path.suffix != ".pub" and os.path.exists(path)), None)
+    key_path = shlex.quote(str(existing_key)) if existing_key else f"~/.ssh/{DEFAULT_KEYS[0]}"
 
     lines = ["this is the machine that runs mesosctl, which logs in to it over SSH too. To authorize your key, run:"]
-    if not existing:
-        lines.append(f"  ssh-keygen -q -t ed25519 -N '' -f {key}")
-    lines.append(f"  ssh-keygen -y -f {key} >>~/.ssh/authorized_keys")
+    if not existing_key:
+        lines.append(f"  ssh-keygen -q -t ed25519 -N '' -f {key_path}")
+    lines.append(f"  ssh-keygen -y -f {key_path} >>~/.ssh/authorized_keys")
     return "\n".join(lines)
 
 

@@ -24,7 +24,10 @@ class Pipe:
     """The standard streams of a running remote script. One thread may read while another writes."""
 
     def __init__(
-        self, session: CommandSession, arrived: deque[bytes], watched: Callable[[], AbstractContextManager[None]]
+        self,
+        session: CommandSession,
+        arrived: deque[bytes],
+        translate_errors: Callable[[], AbstractContextManager[None]],
     ) -> None:
         """Wrap a session that appends its standard output to `arrived`.
 
@@ -33,7 +36,7 @@ class Pipe:
         """
         self._session = session
         self._arrived = arrived
-        self._watched = watched
+        self._watched = translate_errors
 
     @property
     def errors(self) -> str:
@@ -58,7 +61,7 @@ class Pipe:
             while session.wait():
                 if sum(map(len, arrived)) < BATCH:
                     time.sleep(BATCH_SECONDS)
-                    session.pump()
+                    session.pump()  # read what has arrived meanwhile
                 while arrived:
                     yield arrived.popleft()
                 # The time that the caller spent on the output must not count as silence of the server.

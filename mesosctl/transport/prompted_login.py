@@ -36,11 +36,11 @@ def log_in(
     """
     # A bastion's name may already begin with `user@`. Hosts share a typed password if they have the same user, but each
     # bastion is asked about separately.
-    login = f"{endpoint.user}@{endpoint.name.rpartition('@')[2]}"
-    question = Question(Purpose.BASTION, login) if endpoint.bastion else Question(Purpose.LOGIN, endpoint.user)
-    has_password = bool(endpoint.password and endpoint.password.value)
+    user_at_host = f"{endpoint.user}@{endpoint.name.rpartition('@')[2]}"
+    question = Question(Purpose.BASTION, user_at_host) if endpoint.bastion else Question(Purpose.LOGIN, endpoint.user)
+    inventory_has_password = bool(endpoint.password and endpoint.password.value)
     # A server that has accepted a login before may be rebooting. A question would then only stall the run.
-    may_ask = login not in prompts.logged_in
+    may_ask = user_at_host not in prompts.logged_in
     opened: list[Opened] = []
     refusals: list[LoginRefused] = []
 
@@ -50,7 +50,7 @@ def log_in(
         except LoginRefused as refusal:
             refusals.append(refusal)
             return False
-        prompts.logged_in.add(login)
+        prompts.logged_in.add(user_at_host)
         return True
 
     def try_unlock(key: Path) -> bool:
@@ -64,27 +64,28 @@ def log_in(
         return reply is Reply.ACCEPTED
 
     # First try without asking: with the keys, and with a password that another host has accepted.
-    known_password = "" if has_password else prompts.get_accepted_answer(question, login)
+    known_password = "" if inventory_has_password else prompts.get_accepted_answer(question, user_at_host)
     if try_login(known_password):
         return opened[0]
     if known_password and may_ask:
-        prompts.reject(question, login)
+        prompts.reject(question, user_at_host)
 
     # Then ask for the passphrases of encrypted keys. Skip that if the operator typed a password at the start of the
     # command (`typed_ahead`), and the server accepts passwords.
-    if question.purpose not in prompts.typed_ahead or not refusals[0].takes_password:
-        for key in refusals[0].encrypted_keys:
+    first_refusal = refusals[0]
+    if question.purpose not in prompts.typed_ahead or not first_refusal.takes_password:
+        for key in first_refusal.encrypted_keys:
             if try_unlock(key) and try_login(""):
                 return opened[0]
 
     # Finally ask for a password. Give up instead if the inventory has one, if the server accepts none, or if the known
     # password has just failed and no other may be asked for.
     has_no_other_password = bool(known_password) and not may_ask
-    if has_password or not refusals[-1].takes_password or has_no_other_password:
+    if inventory_has_password or not refusals[-1].takes_password or has_no_other_password:
         raise refusals[-1]
 
-    prompt = f"Password of {login}" if may_ask else None
-    match prompts.find_answer(question, login, try_login, prompt=prompt, is_interrupted=is_interrupted):
+    prompt = f"Password of {user_at_host}" if may_ask else None
+    match prompts.find_answer(question, user_at_host, try_login, prompt=prompt, is_interrupted=is_interrupted):
         case Reply.ACCEPTED:
             return opened[0]
         case Reply.MISSING:

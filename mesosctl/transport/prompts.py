@@ -117,7 +117,8 @@ class Prompts:
             answers.is_declined = not typed
             return typed
 
-        answers = self._answers.setdefault(question, _Answers(self.typed_ahead.get(question.purpose, guess)))
+        first_answer = self.typed_ahead.get(question.purpose, guess)
+        answers = self._answers.setdefault(question, _Answers(first_answer))
         with answers.turn:
             if host in answers.rejected_by:
                 return Reply.REJECTED

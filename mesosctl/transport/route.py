@@ -94,8 +94,12 @@ class Routes:
             return Way.TUNNEL
         if self._is_this_machine(host):
             return Way.DIRECT
+
         server = self._find_ssh_server(host)
-        return Way.DIRECT if server and _is_same_place(server[0], host.address) else Way.TUNNEL_FIRST
+        if not server:
+            return Way.TUNNEL_FIRST
+        ssh_address, _ssh_port = server
+        return Way.DIRECT if _is_same_place(ssh_address, host.address) else Way.TUNNEL_FIRST
 
     def _dial_either_way(self, address: str, port: int) -> socket.socket:
         """Connect through a tunnel if that works without a prompt, and otherwise directly.
@@ -159,9 +163,12 @@ class Routes:
         that case the host must also have one of this machine's host keys.
         """
         server = self._find_ssh_server(host)
-        if not server or not any(map(is_loopback, _resolve_addresses(server[0]))):
+        if not server:
             return False
-        return server[1] == SSH_PORT or not _read_own_host_keys().isdisjoint(map(_without_comment, host.host_keys))
+        address, port = server
+        if not any(map(is_loopback, _resolve_addresses(address))):
+            return False
+        return port == SSH_PORT or not _read_own_host_keys().isdisjoint(map(_without_comment, host.host_keys))
 
 
 def _is_same_place(first: str, second: str) -> bool:
@@ -171,7 +178,8 @@ def _is_same_place(first: str, second: str) -> bool:
 
 def _resolve_addresses(name: str) -> set[str]:
     try:
-        return {str(entry[4][0]) for entry in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)}
+        results = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
+        return {str(socket_address[0]) for *_, socket_address in results}
     except (OSError, UnicodeError):
         return set()
 

@@ -114,7 +114,9 @@ class SshProtocol(NegotiatingTransport):
     def _order_algorithms(self, key_types: list[str]) -> None:
         """Put the stored types of host keys, and the fastest ciphers, first in the negotiation."""
         options = self.get_security_options()
-        stored_types = [name for key in key_types for name in (RSA_SIGNATURES if key == RSA else (key,))]
+        stored_types: list[str] = []
+        for key_type in key_types:
+            stored_types += RSA_SIGNATURES if key_type == RSA else (key_type,)
         preferred_types = [name for name in stored_types if name in options.key_types]
         options.key_types = [*preferred_types, *(name for name in options.key_types if name not in preferred_types)]
 
@@ -140,7 +142,7 @@ class SshProtocol(NegotiatingTransport):
         request.add_byte(cMSG_CHANNEL_REQUEST)
         request.add_int(channel.remote_chanid)
         request.add_string("exec")
-        request.add_boolean(True)
+        request.add_boolean(True)  # want reply
         request.add_string(command)
         self._send_user_message(request)  # type: ignore[attr-defined]
 
@@ -149,7 +151,7 @@ class SshProtocol(NegotiatingTransport):
         request = Message()
         request.add_byte(cMSG_GLOBAL_REQUEST)
         request.add_string("keepalive@openssh.com")
-        request.add_boolean(True)
+        request.add_boolean(True)  # want reply
         self._send_user_message(request)  # type: ignore[attr-defined]
 
 
@@ -366,7 +368,8 @@ class CommandSession:
         now = time.monotonic()
         if now >= self.deadline:
             raise DeadlineExceeded
-        silence = now - max(self._protocol.wire.heard, self._resumed)
+        last_received_at = self._protocol.wire.heard
+        silence = now - max(last_received_at, self._resumed)
         if silence > STALL:
             raise ConnectionLost(f"it sent nothing for {STALL:g} s")
         if silence > PING:

@@ -99,15 +99,16 @@ class ProgramRun:
 
     def _wait_for_start(self, session: CommandSession) -> bool:
         """Wait up to `START_TIMEOUT_SECONDS` for the program to begin, and return whether it has."""
-        deadline, session.deadline = session.deadline, min(session.deadline, time.monotonic() + GREETING)
+        original_deadline = session.deadline
+        session.deadline = min(original_deadline, time.monotonic() + GREETING)
         try:
             while not self.has_begun and session.wait():
                 pass
         except DeadlineExceeded:
             # Only the session's own deadline is an error, not the shorter one that was set above.
-            if session.deadline == deadline:
+            if session.deadline == original_deadline:
                 raise
-        session.deadline = deadline
+        session.deadline = original_deadline
         return self.has_begun
 
     def _handle_line(self, line: str) -> None:

@@ -82,7 +82,8 @@ class BufferedSocket:
     def recv(self, size: int) -> bytes:
         if not self._buffer:
             self._fill_buffer()
-        start, self._offset = self._offset, self._offset + size
+        start = self._offset
+        self._offset += size
         piece = self._buffer[start : self._offset]
         if self._offset >= len(self._buffer):
             self._buffer = b""  # an idle connection keeps no buffer
