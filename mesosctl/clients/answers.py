@@ -1,8 +1,8 @@
 """The structs into which mesosctl's clients decode the JSON responses ("answers") of Marathon's REST API.
 
-These are the parts that only the clients read, most of them defined by Apache Marathon. The structs that mesosctl's own
-Marathon shares with the clients are in `shared/marathon_model/answers`. Nearly every field has a default, because
-releases of Marathon differ in what they send.
+This module has the structs that only the clients use. Most of them follow Apache Marathon's API. The structs that
+mesosctl's own Marathon shares with the clients are in `shared/marathon_model/answers`. Nearly every field has a
+default, because releases of Marathon differ in what they send.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.support.frozen import frozen
 
 Spec = dict[str, Any]
-"""The definition of an app, a pod or a group. It stays JSON, so that the fields of later Marathons are kept."""
+"""The definition of an app, a pod or a group. It stays JSON, so that fields of newer Marathon releases are not lost."""
 Document = dict[str, Any]
 """The JSON of a response that is only passed on to the user, as with `-o json`. No decision depends on it."""
 
@@ -43,7 +43,10 @@ class Verbatim(Generic[Struct]):
 
 @frozen()
 class ShownSpec:
-    """An app or a pod as Marathon reports it, with its definition and its current state."""
+    """An app or a pod as Marathon reports it, with its definition and its current state.
+
+    `answer` is the decoded struct, and `document` is the original JSON.
+    """
 
     answer: AppAnswer | PodAnswer
     document: Document
@@ -58,7 +61,10 @@ class ShownSpec:
 
     @property
     def spec(self) -> Spec:
-        """Its definition. That of an app also has the state fields that Marathon adds (see `specs.definition_of`)."""
+        """The definition. For an app this is the whole response, including the state fields that Marathon adds.
+
+        `specs.definition_of` removes those fields.
+        """
         return self.answer.spec if isinstance(self.answer, PodAnswer) else self.document
 
 
@@ -123,10 +129,14 @@ class DeploymentAnswer(_Lenient, frozen=True, kw_only=True):
 
 
 class QueuedSpec(_Lenient, frozen=True, kw_only=True):
+    """The app or pod to which an item of the launch queue belongs."""
+
     id: str = ""
 
 
 class QueueDelay(_Lenient, frozen=True, kw_only=True):
+    """The back-off after crashes, during which no instance is launched. `overdue` is true if there is no such wait."""
+
     time_left_seconds: float = 0.0
     overdue: bool = True
 
@@ -139,6 +149,8 @@ class DeclinedOffers(_Lenient, frozen=True, kw_only=True):
 
 
 class OffersAnswer(_Lenient, frozen=True, kw_only=True):
+    """A summary of the resource offers that Marathon has examined for a waiting app or pod."""
+
     processed_offers_count: int = 0
     reject_summary_last_offers: tuple[DeclinedOffers, ...] = ()
     reject_summary_launch_attempt: tuple[DeclinedOffers, ...] = ()
@@ -167,6 +179,7 @@ class EventAnswer(_Lenient, frozen=True, kw_only=True):
     kind: str = ""
     message: str = ""
     by: str | None = None
+    """The user who caused the event, if any."""
     version: str | None = None
     deployment: str | None = None
     host: str | None = None
@@ -196,6 +209,7 @@ class RouteAnswer(msgspec.Struct, frozen=True, kw_only=True):
     """How the ingress, the cluster's HAProxy, is told to serve one port of an app."""
 
     index: int = 0
+    """The position of that port among the app's ports."""
     port: int | None = None
     groups: tuple[str, ...] = ()
     mode: str = "tcp"
@@ -208,6 +222,7 @@ class RoutesAnswer(_Lenient, frozen=True, kw_only=True):
 
     routes: tuple[RouteAnswer, ...] = ()
     problems: dict[str, tuple[str, ...]] = {}
+    """The mistakes in the ingress labels, by app id."""
     attached: bool = False
     """Whether an ingress is reading the routes from this Marathon."""
 

@@ -26,7 +26,7 @@ class ClusterApis:
 
     `url` and `login` replace Marathon's address and credentials from the inventory, and `url` may list several
     addresses separated by commas. With `via_ssh`, all connections go through SSH to a host of the cluster. Otherwise
-    `transport.route` decides.
+    `transport.route.Routes` chooses between a direct connection and SSH.
     """
 
     def __init__(
@@ -96,6 +96,7 @@ class ClusterApis:
 
     def close(self) -> None:
         """Close the SSH connections, if any were opened."""
+        # `_routes` is a cached property. Looking into `__dict__` avoids creating it only to close it.
         if routes := self.__dict__.get("_routes"):
             routes.close()
 
@@ -103,20 +104,20 @@ class ClusterApis:
         """Return a function that connects to the agent at a URL, with the credentials for that agent."""
         from mesosctl.clients import endpoints
 
-        # Create the cached routes now, because several threads will use them at once.
+        # Create the cached property `_routes` now, because several threads will use it at once.
         _ = self._routes
         return lambda url: self._connect_to_server(url, endpoints.find_agent_login(cluster, url))
 
     def _connect_to_server(self, url: str, login: Login | None) -> HttpServer:
-        """Return a client of the server at `url` that trusts the cluster's CA and reaches the server by the right
-        route.
-        """
+        """Return a client of the server at `url`. It trusts the cluster's CA, and connects directly or through SSH."""
         from mesosctl.transport.http import HttpServer
 
         if not self.cluster:
             return HttpServer(url, login=login, ca_file=self._ca_file)
         from mesosctl.clients import endpoints
 
+        # A secured cluster's CA is among the secrets that this machine stores (the "vault"). Fail early if they are
+        # missing.
         if not self._ca_file:
             endpoints.require_vault(self.cluster)
         dial = self._routes.dial
@@ -128,10 +129,11 @@ class ClusterApis:
         )
 
     def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
-        """Return a client that has newer certificates and passwords than `former`, or None if there are none.
+        """Return a client with newer certificates and passwords than the cluster `former` has, or None if there are
+        none.
 
         This is called when a server's certificate is not trusted. Subclasses may look for newer secrets. This class
-        does not, because an operation has already fetched the newest ones while gathering facts.
+        does not, because it serves operations, which have already fetched the newest secrets from the hosts.
         """
         return None
 

@@ -1,8 +1,8 @@
 """Runs a command inside a task's Docker container through the Docker engine, if the task's Mesos agent cannot do that.
 
 The engine's HTTP API is reached over SSH as root, through `docker system dial-stdio`. Unlike `docker exec`, this needs
-no terminal on the host, where sudo's prompts would mix with the command's output. One SSH connection carries the
-command's input and output, and a second one all other requests.
+no terminal on the host, where sudo's prompts would mix with the command's output. One SSH connection (`_pipe`) carries
+the command's input and output, and a second one (`_control`) all other requests.
 """
 
 from __future__ import annotations
@@ -36,12 +36,13 @@ _CANNOT_RUN = {
     "no such file": "No such file or directory",
     "permission denied": "Permission denied",
 }
-"""The usual error message for each phrase that may appear in that report."""
+"""Maps phrases that may appear in the engine's report to the usual error messages of a shell."""
 
 
 class DockerSession:
-    """A command that runs in a Docker container. It implements `AttachableSession`, and `close` closes the
-    transport.
+    """A command that runs in a Docker container. It implements `AttachableSession`.
+
+    `close` also closes the SSH transport that was passed in.
     """
 
     def __init__(self, transport: SshTransport, host: Host, container: str, *, docker: Sequence[str]) -> None:
@@ -84,14 +85,18 @@ class DockerSession:
         Raises MesosctlError if the command could not be started.
         """
         for is_stderr, data in self._read_output_pieces():
+            # A command could print the same text itself, but one that has started has a process id.
             if data.startswith(_NOT_STARTED) and not self._inspect()["Pid"]:
                 raise self._make_start_error(data.decode(errors="replace").strip())
             yield is_stderr, data
         wait_until(self._has_ended, timeout=_PATIENCE_SECONDS, interval=0.1)
 
     def feed(self, inputs: Iterable[Input]) -> None:
-        """Pass input to the command: data, `b""` for the end of the input, or a new terminal size."""
-        # Ignore a broken connection here. `output` reads from the same one, and reports the failure.
+        """Pass input to the command.
+
+        An item is data, `b""` for the end of the input, or a new terminal size. None is a heartbeat, and is ignored.
+        """
+        # Ignore a broken connection here. `output` reads from the same connection, and reports the failure.
         with suppress(MesosctlError):
             for item in inputs:
                 if isinstance(item, tuple):
@@ -123,7 +128,7 @@ class DockerSession:
     def _read_output_pieces(self) -> Iterator[tuple[bool, bytes]]:
         """Yield `(is_stderr, data)` for the output as it arrives.
 
-        With a terminal, the output is one raw stream. Without one, it consists of frames that each begin with `_FRAME`.
+        With a terminal, the output is one raw stream. Without one, it consists of frames, each with a `_FRAME_HEADER`.
         """
         buffered, piece = b"", self._unread or self._pipe.read()
         while piece:
@@ -160,8 +165,8 @@ class DockerSession:
     def _kill(self, name: str) -> None:
         """Send the signal with this name to the command's process group, if the command is still running.
 
-        Docker's API cannot signal such a command. But it reports the command's process id, so `kill` is run on the
-        host.
+        Docker's API cannot signal a command that was started by `exec`. But the API reports the command's process id,
+        so `kill` is run on the host.
         """
         with suppress(MesosctlError):
             state = self._inspect()

@@ -1,7 +1,8 @@
 """Derives the URLs, CA certificates and credentials of a cluster's Marathon, masters and agents from its inventory.
 
 `apis.py` uses them to create clients. A *secured* cluster has certificates and passwords that mesosctl manages, its
-*vault*. A cluster is *moving* while it is being changed from open to secured.
+*vault*. A cluster is *moving* while it is being changed from open to secured. `cluster.secure` is a string during that
+time, so this module compares it with `is True`.
 """
 
 from __future__ import annotations
@@ -56,8 +57,9 @@ def require_vault(cluster: DeclaredCluster) -> None:
 
 
 def build_connection_advice(cluster: DeclaredCluster) -> dict[str, str]:
-    """Return advice for connection failures that may be due to outdated data on this machine, by the failure's
-    cause.
+    """Return advice for connection failures that outdated data on this machine can cause.
+
+    The keys are the causes of the failures, such as `refused`.
     """
     address_hint = "is it running on that host? If the host has a new address, `mesosctl status` updates this machine"
     address_advice = {"refused": address_hint} if any(host.place for host in cluster.hosts) else {}
@@ -101,8 +103,9 @@ def list_possible_logins(cluster: DeclaredCluster, url: str) -> tuple[Login | No
 def find_agent_login(cluster: DeclaredCluster, agent_url: str) -> Login | None:
     """Return the credentials to send to the agent at a URL.
 
-    Root on the agent's host can read them. So in a secured cluster, each agent gets a password that is valid nowhere
-    else, unless its host has held the servers' secrets anyway.
+    Root on the agent's host can read what is sent. So in a secured cluster, each agent gets a password that is valid
+    nowhere else. That requires a "confined" host, which has only ever had the secrets of its own agent. A host that has
+    held the servers' secrets anyway gets the common credentials.
     """
     vault, target = cluster.vault, urlsplit(agent_url)
     if vault and not cluster.moving and target.port == cluster.mesos.agent.port:

@@ -90,9 +90,7 @@ def make_marathon_error(
 
 
 def make_definition_error(body: dict[str, Any], where: str, sent: object = None) -> InvalidDefinition:
-    """Return the error for an invalid definition, with a line for each wrong field that Marathon's JSON `body`
-    lists.
-    """
+    """Return the error for an invalid definition, with a line for each wrong field that the response's `body` lists."""
     details = _describe_wrong_fields(body, sent)
     # Marathon's own headline says little, and speaks of JSON even if the file was YAML.
     message = "the definition is not valid" if details else str(body["message"])

@@ -21,12 +21,16 @@ Answer = TypeVar("Answer")
 
 _JOBS = "/v1/jobs"
 _WITH_SCHEDULES = "/v0/scheduled-jobs"
+"""The route that stores a job together with its schedules."""
 
 
 class ActiveRun(NamedTuple):
+    """A run that has not finished."""
+
     job: str
-    """The id of a job, and that of one of its runs that has not finished."""
+    """The id of the job."""
     id: str
+    """The id of the run."""
 
     def __str__(self) -> str:
         return f"run {self.id} of {self.job}"
@@ -72,8 +76,8 @@ class JobClient:
     def start(self, id: str) -> RunStatus:
         """Start a run of a job.
 
-        The request carries a random suffix for the run's id. So it starts only one run even if it is repeated at
-        another Marathon while the leader changes.
+        The request carries a random suffix for the run's id. If the request is repeated at another Marathon while the
+        leader changes, it asks for the same id, and so only one run starts.
         """
         suffix = "".join(random.choices(string.ascii_letters + string.digits, k=5))
         return self._decode(self._request_for_job(id, "POST", _build_path(id, "runs"), idSuffix=suffix), RunStatus)
@@ -88,10 +92,13 @@ class JobClient:
         self._request_for_job(id, "POST", _build_path(id, "runs", run_id, "actions", "stop"))
 
     def log(self, id: str, task: str, file: str, **position: int) -> LogPart:
+        """Return a part of the `stdout` or `stderr` of a job's task. `position` is either `tail` or `offset`."""
         return self.marathon.log_part(f"job:{id}", task, file, **position)
 
     def deploy_group(self) -> str | None:
-        """Return the user's first group if the user's account is of the kind `deploy`, and otherwise None."""
+        """Return the first Marathon group to which the user may deploy, if the account's kind is `deploy`, or else
+        None.
+        """
         login = self._request_for_job(None, "GET", "/v2/login").get("login") or {}
         return str(login["groups"][0]) if login.get("kind") == "deploy" else None
 
@@ -105,8 +112,8 @@ class JobClient:
     def _request_for_job(self, id: str | None, method: str, path: str, body: object = None, **query: object) -> Any:
         """Send a request about the job `id`, and return the JSON of the response.
 
-        A 404 may mean a Marathon without jobs, an unknown job or an unknown run. The list of jobs is then fetched, so
-        as to raise the right error.
+        `id` is None if the request is not about an existing job. A 404 may mean a Marathon without jobs, an unknown job
+        or an unknown run. The list of jobs is then fetched, so as to raise the right error.
         """
         try:
             return self.marathon.request(method, path, body, query)

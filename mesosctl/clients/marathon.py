@@ -1,8 +1,10 @@
 """The client of Marathon's REST API (`/v2/…` of Marathon 1.5) that `mesosctl app` and other commands use.
 
 It works with Apache Marathon and with mesosctl's own, which has additional routes. Responses are decoded into the
-structs of `answers.py`. Only definitions of apps, pods and groups stay JSON, so that fields of later Marathons work as
-well. A method that changes something usually returns the `Deployment` that Marathon has started, and its `force`
+structs of `answers.py`. Only the definition of an app, a pod or a group (a `Spec`) stays JSON, so that fields of newer
+Marathon releases work as well. An `AppOrPod` is such a definition together with its current state.
+
+A method that changes something usually returns the `Deployment` that Marathon has started. With `force`, the change
 overrides a deployment that is in progress.
 """
 
@@ -87,8 +89,9 @@ class MarathonClient:
         return url.rstrip("/") if url else None
 
     def find_responding_server(self) -> HttpServer:
-        """Return the first server that responds to a ping, or else the last one, for a request that is sent only
-        once.
+        """Choose the server for a request that must not be retried on another one.
+
+        That is the first server that responds to a ping. The last server is the fallback, and is not pinged.
         """
         for server in self._servers[:-1]:
             with suppress(TransportError):
@@ -97,8 +100,9 @@ class MarathonClient:
         return self._servers[-1]
 
     def settings(self) -> InfoAnswer:
-        """Return Marathon's `/v2/info`. It is fetched only once, so use it only for what cannot change during a
-        command.
+        """Return Marathon's `/v2/info`, including its `setup` section.
+
+        It is fetched only once, so use it only for values that cannot change during a command.
         """
         if self._info is None:
             self._info = self._get(InfoAnswer, "/v2/info", {"embed": "setup"})
@@ -150,9 +154,7 @@ class MarathonClient:
         return self._get_object(f"/v2/pods{_quote_id(id)}::versions/{quote(version)}")
 
     def history(self, id: str) -> list[Verbatim[EventAnswer]]:
-        """Return the recent events of an app or a pod, the oldest first. The list is empty if Marathon keeps no
-        history.
-        """
+        """Return the recent events of an app or a pod, the oldest first, or [] if Marathon keeps no history."""
         try:
             documents = self._get_list_field("/v2/history", "events", {"id": id})
         except NotFound:
@@ -224,9 +226,7 @@ class MarathonClient:
         return self._request_change("POST", "/v2/apps", definition, {"force": force})
 
     def update(self, id: str, definition: Spec, *, force: bool = False, whole: bool = False) -> Deployment:
-        """Change an app. Fields that the definition omits keep their values, or with `whole` are reset to their
-        defaults.
-        """
+        """Change an app. Fields that the definition omits keep their values. With `whole`, they are reset instead."""
         query = {"force": force, "partialUpdate": not whole}
         return self._request_change("PUT", f"/v2/apps{_quote_id(id)}", {**definition, "id": id}, query)
 
@@ -235,7 +235,10 @@ class MarathonClient:
         return self._request_change("PUT", "/v2/apps", list(definitions), {"force": force, "partialUpdate": False})
 
     def cancel(self, deployment: str) -> Deployment:
-        """Cancel a deployment, and return the new one that undoes it and destroys what it created. Raises NotFound."""
+        """Cancel a deployment, and return the new deployment that undoes it. Raises NotFound.
+
+        Apps and pods that the cancelled deployment has created are destroyed.
+        """
         return self._request_change("DELETE", f"/v2/deployments/{quote(deployment)}", None, {})
 
     def abandon(self, deployment: str) -> None:
@@ -307,7 +310,7 @@ class MarathonClient:
     def _request_change(self, method: str, path: str, body: object, flags: Mapping[str, bool]) -> Deployment:
         """Send a request that starts a deployment, and return that deployment.
 
-        Depending on the route, Marathon reports its id in a field, in a header, or in the list of the app's
+        Depending on the route, Marathon reports the deployment's id in a field, in a header, or in the app's list of
         deployments.
         """
         answer = self._send_request(method, path, body, _format_flags(flags))
@@ -360,12 +363,11 @@ class MarathonClient:
         *,
         is_repeatable: bool = False,
     ) -> HttpAnswer:
-        """Send a request to one server after another, and return the first response, or raise the error that it
-        reports.
+        """Send a request to one server after another, and return the first response. An error response is raised.
 
         Servers that are down or have no leader are skipped. The server that responds is tried first from then on. If
-        the connection breaks during a change, the change may have been made, so it is not sent to another server unless
-        `is_repeatable` is set.
+        the connection breaks during a change, the change may have been made, so the request is not sent to another
+        server unless `is_repeatable` is set.
         """
         error_to_raise: MesosctlError | None = None
         for server in list(self._servers):

@@ -24,12 +24,13 @@ Json = dict[str, Any]
 ELECTION_SECONDS = 30.0
 """How long to wait for a leader while some masters respond. ZooKeeper notices a lost leader after ten seconds."""
 NOT_LEADING = (307, 503)
-"""The HTTP statuses of a master that is not leading: 307 if it knows the leader, 503 if not or if it is still
-starting.
+"""The HTTP statuses of a master that is not leading.
+
+It responds with 307 if it knows the leader, and with 503 if it knows none or is still starting.
 """
 SCALARS = ("cpus", "mem", "disk", "gpus")
 _LISTED_AGENTS = 50
-"""The most agent ids in a URL. For more, the usage of all agents is requested."""
+"""If the usage of more agents than this is needed, the request lists none, and so gets the usage of all agents."""
 _NO_SECRETS = "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
 
 
@@ -54,7 +55,7 @@ class Agent:
     held: Sequence[Json] = field(default=(), compare=False, repr=False)
     """The JSON of the resources that are in use, reserved dynamically, or in persistent volumes.
 
-    The `role` of each is the one for which the agent's flags reserve it statically, or `*`.
+    Each resource's `role` is set to the role of its static reservation, or to `*` if it has none.
     """
 
     def value_of(self, name: str) -> str | None:
@@ -92,8 +93,9 @@ class MasterTask:
 
 
 class HostAmount(msgspec.Struct, frozen=True):
-    used: float | None = None
     """How much of a resource a host uses, and how much it has."""
+
+    used: float | None = None
     total: float | None = None
 
 
@@ -126,9 +128,7 @@ class Master:
     def __init__(
         self, connect: Callable[[str], HttpServer], masters: Sequence[str], login_fix: str = _NO_SECRETS
     ) -> None:
-        """`masters` are the URLs of all possible leaders. `login_fix` is the advice to give if they refuse the
-        login.
-        """
+        """`masters` are the URLs of all possible leaders. `login_fix` is the advice for a refused login."""
         self._login_fix = login_fix
         self._connect = connect
         self._masters = list(masters)
@@ -166,7 +166,7 @@ class Master:
     def fetch_usage(self, agent_ids: Sequence[str], *, containers: bool) -> dict[str, AgentUse]:
         """Return the measured resource usage by agent id, for the agents that answer the master.
 
-        The result is empty if the master cannot collect usage. With `containers`, it includes that of each container.
+        The result is empty if the master cannot collect usage. With `containers`, it includes each container's usage.
         """
         ids_in_url = agent_ids if len(agent_ids) <= _LISTED_AGENTS else []
         query = urlencode({"containers": str(containers).lower(), "agent_id": ids_in_url}, doseq=True)
@@ -208,7 +208,7 @@ class Master:
         return self.frameworks_by_agent().get(agent.id, {})
 
     def frameworks_by_agent(self) -> dict[str, dict[str, str]]:
-        """Return, for each agent id, the names by id of the frameworks that have tasks there."""
+        """Return the frameworks that have tasks on each agent, as `{agent id: {framework id: framework name}}`."""
         by_agent: dict[str, dict[str, str]] = {}
         for framework in self._get("/frameworks").get("frameworks") or ():
             for task in framework.get("tasks") or ():
@@ -244,7 +244,7 @@ class Master:
     def mark_gone(self, host: Host) -> bool:
         """Declare that the agent of a host never comes back, so that frameworks replace its tasks at once.
 
-        Returns False if the master does not know it.
+        Returns False if the master knows no agent of that host.
         """
         roster = self.roster()
         agents = [

@@ -15,6 +15,7 @@ from mesosctl.errors import MesosctlError
 
 def find_orphaned_volumes(apis: ClusterApis, volumes: Iterable[Volume]) -> set[str]:
     """Return the persistence ids of the orphaned volumes among these. Raises MesosctlError if that cannot be known."""
+    # Only Marathon's volumes belong to an app.
     reserved = [volume for volume in volumes if volume.app and volume.framework_id]
     current_id = _fetch_framework_id(apis) if reserved else None
     foreign = [volume for volume in reserved if volume.framework_id != current_id]

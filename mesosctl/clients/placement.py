@@ -23,8 +23,7 @@ ROUNDING = 0.0005
 def allowed_agents(
     app: AppState, candidates: Sequence[Agent], placed: Sequence[Agent]
 ) -> tuple[Sequence[Agent], list[str]]:
-    """Return the candidates on which the constraints allow one more instance, and the constraints that ruled out
-    others.
+    """Return the candidates on which the constraints allow one more instance, and the constraints that excluded any.
 
     `placed` has the agent of each existing instance. The constraints are returned as text, such as `hostname UNIQUE`.
     """
@@ -39,7 +38,11 @@ def allowed_agents(
 
 
 def _allows(constraint: Constraint, here: str | None, values: Sequence[str | None]) -> bool:
-    """Check whether a constraint allows an agent with the value `here`, if the existing instances have `values`."""
+    """Check whether a constraint allows one more instance on an agent.
+
+    `agent_value` is that agent's value of the constrained field, such as its host name. `placed_values` are the values
+    of that field on the agents of the existing instances.
+    """
     try:
         return allows(constraint, here, values)
     except (re.error, ValueError):
@@ -71,14 +74,14 @@ def constraints_on_hostname(definition: Spec) -> Iterator[Constraint]:
 
 
 def list_lacking_resources(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:
-    """Return the names, worded for messages, of the resources of which more is needed than is free."""
+    """Return the resources that are needed in a greater amount than is free, by their names in messages."""
     return [RESOURCE_WORDS[name] for name, amount in needs.items() if amount > free.get(name, 0) + ROUNDING]
 
 
 def is_crowded_out(app: AppState, agents: Sequence[Agent]) -> bool:
-    """Check whether only other tasks keep one more instance from starting.
+    """Check whether the only obstacle to one more instance is that other tasks use the resources.
 
-    That is so if some allowed agents are large enough for it, but none of them has enough free resources.
+    That is so if some allowed agents are large enough for the instance, but none of them has enough free resources.
     """
     needs = requirements.sum_resources_with_volumes(app)
     placed = [agent for instance in app.active for agent in agents if instance.is_on(agent)]

@@ -55,7 +55,10 @@ def why_pinned(app: AppState) -> str:
 
 
 def read_constraints(definition: Spec) -> list[Constraint]:
-    """Return the placement constraints of an app, a pod or a job's `run` section, each of which has its own format."""
+    """Return the placement constraints of an app, a pod or a job's `run` section.
+
+    Each of the three has its own format. All formats are read, since a definition has at most one of them.
+    """
     placement = (definition.get("scheduling") or {}).get("placement") or {}
     pod_rules = placement.get("constraints") or ()
     job_rules = definition.get("placement", {}).get("constraints", ())
