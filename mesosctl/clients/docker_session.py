@@ -57,15 +57,15 @@ class DockerSession:
 
     def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None:
         """Start the command with these environment variables. With a `size`, it gets a terminal."""
-        self._program, self._has_terminal = command[0], size is not None
+        self._program = command[0]
+        self._has_terminal = size is not None
         self._control = self._transport.connect(self._host)
 
         terminal = {"Tty": self._has_terminal, "ConsoleSize": size}
         streams = {"AttachStdin": True, "AttachStdout": True, "AttachStderr": True}
         process = {"Cmd": list(command), "Env": [f"{name}={value}" for name, value in variables.items()]}
-        self._id = self._call_engine("POST", f"/containers/{self._container}/exec", {**process, **streams, **terminal})[
-            "Id"
-        ]
+        created = self._call_engine("POST", f"/containers/{self._container}/exec", {**process, **streams, **terminal})
+        self._id = created["Id"]
 
         # The response to this request does not end. After its headers, the connection carries the command's streams.
         self._pipe = self._transport.connect(self._host).pipe(self._dial)
@@ -73,7 +73,7 @@ class DockerSession:
         response = b""
         while _END_OF_HEAD not in response and (piece := self._pipe.read()):
             response += piece
-        self._unread = self._extract_body(response, self._pipe.errors)
+        self._unread = self._extract_body(response, self._pipe.errors)  # output that arrived with the headers
 
         if size:
             # Docker before version 23 ignores ConsoleSize.
@@ -130,7 +130,8 @@ class DockerSession:
 
         With a terminal, the output is one raw stream. Without one, it consists of frames, each with a `_FRAME_HEADER`.
         """
-        buffered, piece = b"", self._unread or self._pipe.read()
+        buffered = b""
+        piece = self._unread or self._pipe.read()
         while piece:
             if self._has_terminal:
                 yield False, piece
@@ -160,7 +161,8 @@ class DockerSession:
     def _resize(self, size: Size) -> None:
         # The command may have just exited.
         with suppress(SessionError):
-            self._call_engine("POST", f"/exec/{self._id}/resize?h={size[0]}&w={size[1]}")
+            rows, columns = size
+            self._call_engine("POST", f"/exec/{self._id}/resize?h={rows}&w={columns}")
 
     def _kill(self, name: str) -> None:
         """Send the signal with this name to the command's process group, if the command is still running.
@@ -172,7 +174,8 @@ class DockerSession:
             state = self._inspect()
             if state["Running"] and (pid := int(state["Pid"])) > 1:
                 with self._control_lock:
-                    self._control.upload(f"kill -s {name} -- -{pid} || kill -s {name} {pid}", ())
+                    # `upload` runs a script. This one needs no input.
+                    self._control.upload(f"kill -s {name} -- -{pid} || kill -s {name} {pid}", chunks=())
 
     def _call_engine(self, method: str, path: str, body: Json | None = None) -> Json:
         """Send a request to the engine over the second connection, and return the JSON of its response."""
@@ -188,7 +191,8 @@ class DockerSession:
         `errors` is the standard error of Docker's client, which is reported if the body is empty.
         """
         head, _, body = answer.partition(_END_OF_HEAD)
-        if head.partition(b" ")[2].startswith(b"2"):
+        _, _, status = head.partition(b" ")  # the head begins like `HTTP/1.0 200 OK`
+        if status.startswith(b"2"):
             return body
 
         message = body.decode(errors="replace").strip() or errors.strip() or "it gave no answer"

@@ -43,7 +43,8 @@ def build_service_url(cluster: DeclaredCluster, host: Host, role: Role) -> str:
 
 def get_ca_certificates(cluster: DeclaredCluster | None) -> str:
     """Return the PEM certificates that verify the cluster's servers, or "" if the system's CAs do."""
-    return (cluster and cluster.mesos.tls and cluster.mesos.tls.ca) or ""
+    tls = cluster.mesos.tls if cluster else None
+    return (tls.ca or "") if tls else ""
 
 
 def require_vault(cluster: DeclaredCluster) -> None:
@@ -62,7 +63,9 @@ def build_connection_advice(cluster: DeclaredCluster) -> dict[str, str]:
     The keys are the causes of the failures, such as `refused`.
     """
     address_hint = "is it running on that host? If the host has a new address, `mesosctl status` updates this machine"
-    address_advice = {"refused": address_hint} if any(host.place for host in cluster.hosts) else {}
+    # A host has a `place` if its address was discovered, and not written in the inventory. It may have changed since.
+    has_discovered_addresses = any(host.place for host in cluster.hosts)
+    address_advice = {"refused": address_hint} if has_discovered_addresses else {}
     return address_advice | _advice_on_security(cluster)
 
 
@@ -111,5 +114,6 @@ def find_agent_login(cluster: DeclaredCluster, agent_url: str) -> Login | None:
     if vault and not cluster.moving and target.port == cluster.mesos.agent.port:
         for host in cluster.with_role(Role.AGENT):
             if target.hostname in [alias.lower() for alias in host.aliases] and vault.is_confined(host.name):
-                return Login(OPERATOR, vault.derive_passwords(agent_principal(host.name))[0])
+                current_password = vault.derive_passwords(agent_principal(host.name))[0]
+                return Login(OPERATOR, current_password)
     return find_login(cluster, Role.AGENT)

@@ -108,21 +108,29 @@ def _make_locked_error(deployments: Iterable[Any], where: str) -> Locked:
 
 def _describe_wrong_fields(body: dict[str, Any], sent: object) -> list[str]:
     """Return a line for each wrong field, such as `  /container/docker/image: must not be empty`."""
-    from mesosctl.shared.marathon_model import Violation  # commands that succeed start faster without these
+    # These are imported here, so that commands which succeed start faster.
+    from mesosctl.shared.marathon_model import Violation
     from mesosctl.shared.marathon_model.type_errors import explain_violation
 
     details = body.get("details")
     if isinstance(details, str):
         return [f"  {details}"]
 
+    if not isinstance(details, list):
+        return []
+
     lines = []
-    for detail in details if isinstance(details, list) else ():
-        if isinstance(detail, dict):
-            path, errors = str(detail.get("path") or "/"), detail.get("errors") or []
-            errors = errors if isinstance(errors, list) else [errors]
-            violations = [explain_violation(Violation(path, _extract_error_text(error)), sent) for error in errors]
-            messages = "; ".join(violation.message for violation in violations)
-            lines.append(f"  {violations[0].path if violations else path}: {messages}")
+    for detail in details:
+        if not isinstance(detail, dict):
+            continue
+        path = str(detail.get("path") or "/")
+        errors = detail.get("errors") or []
+        errors = errors if isinstance(errors, list) else [errors]
+
+        # `explain_violation` rewords Marathon's terse message, with the help of the JSON that was sent.
+        violations = [explain_violation(Violation(path, _extract_error_text(error)), sent) for error in errors]
+        messages = "; ".join(violation.message for violation in violations)
+        lines.append(f"  {violations[0].path if violations else path}: {messages}")
     return lines
 
 

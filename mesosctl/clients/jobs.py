@@ -104,9 +104,11 @@ class JobClient:
 
     def _put(self, job: Json, *, exists: bool, dry_run: bool) -> JobStatus:
         if exists:
-            id, method, path = job["id"], "PUT", f"{_WITH_SCHEDULES}/{quote(job['id'], safe='')}"
+            id = job["id"]
+            method, path = "PUT", f"{_WITH_SCHEDULES}/{quote(job['id'], safe='')}"
         else:
-            id, method, path = None, "POST", _WITH_SCHEDULES
+            id = None
+            method, path = "POST", _WITH_SCHEDULES
         return self._decode(self._request_for_job(id, method, path, job, dryRun=str(dry_run).lower()), JobStatus)
 
     def _request_for_job(self, id: str | None, method: str, path: str, body: object = None, **query: object) -> Any:
@@ -136,8 +138,10 @@ def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:
     except NoJobsError:
         return {}
     runs: dict[str, tuple[ActiveRun, ...]] = defaultdict(tuple)
-    for run in (run for job in jobs for run in job.active_runs if run.status != RunState.INITIAL):
-        runs[run.tasks[-1].host] += (ActiveRun(run.job_id, run.id),)
+    for job in jobs:
+        for run in job.active_runs:
+            if run.status != RunState.INITIAL:  # an INITIAL run has no task yet
+                runs[run.tasks[-1].host] += (ActiveRun(run.job_id, run.id),)
     return dict(runs)
 
 

@@ -121,7 +121,7 @@ class MarathonClient:
 
     def definitions(self) -> list[Spec]:
         """Return the definitions of all apps and pods."""
-        return [shown.spec for shown in (*self.apps(), *self.pods())]
+        return [app_or_pod.spec for app_or_pod in (*self.apps(), *self.pods())]
 
     def versions(self, id: str) -> list[str]:
         """Return the versions of an app, the newest first."""
@@ -314,11 +314,10 @@ class MarathonClient:
         deployments.
         """
         answer = self._send_request(method, path, body, _format_flags(flags))
-        begun = decode_answer(self._parse_json(answer) if answer.body else {}, _Begun, self.url)
-        listed_id = begun.deployments[0].id if begun.deployments else ""
-        return Deployment(
-            begun.deployment_id or answer.headers.get("marathon-deployment-id") or listed_id, begun.version
-        )
+        change = decode_answer(self._parse_json(answer) if answer.body else {}, _Begun, self.url)
+        listed_id = change.deployments[0].id if change.deployments else ""
+        deployment_id = change.deployment_id or answer.headers.get("marathon-deployment-id") or listed_id
+        return Deployment(deployment_id, change.version)
 
     def _get(self, kind: type[Struct], path: str, query: Mapping[str, Any] | None = None) -> Struct:
         return decode_answer(self._parse_json(self._send_request("GET", path, query=query)), kind, self.url)

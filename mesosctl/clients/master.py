@@ -148,10 +148,10 @@ class Master:
         return [parse_agent(document) for document in self._get("/slaves").get("slaves") or ()]
 
     def roster(self) -> AgentRoster:
-        view = self._get("/slaves")
+        document = self._get("/slaves")
         return AgentRoster(
-            registered=list(map(parse_agent, view.get("slaves") or ())),
-            recovering=list(map(parse_agent, view.get("recovered_slaves") or ())),
+            registered=list(map(parse_agent, document.get("slaves") or ())),
+            recovering=list(map(parse_agent, document.get("recovered_slaves") or ())),
             unreachable=list(map(parse_agent, self._get_optional("/page/agents/unreachable") or ())),
         )
 
@@ -168,9 +168,11 @@ class Master:
 
         The result is empty if the master cannot collect usage. With `containers`, it includes each container's usage.
         """
+        if not agent_ids:
+            return {}
         ids_in_url = agent_ids if len(agent_ids) <= _LISTED_AGENTS else []
         query = urlencode({"containers": str(containers).lower(), "agent_id": ids_in_url}, doseq=True)
-        answers = (self._get_optional(f"/page/agents/usage?{query}") if agent_ids else None) or {}
+        answers = self._get_optional(f"/page/agents/usage?{query}") or {}
 
         usage_by_agent = {}
         for id, answer in answers.items():
@@ -191,7 +193,8 @@ class Master:
         return self._get_optional("/page/agents/unreachable") is not None
 
     def url_of(self, agent: Agent) -> str:
-        return f"{self._masters[0].partition('://')[0]}://{agent.endpoint}"
+        scheme, _, _ = self._masters[0].partition("://")  # agents use TLS if the masters do
+        return f"{scheme}://{agent.endpoint}"
 
     def agent_url(self, id: str) -> str:
         """Return the URL of the agent with this id. Raises MesosctlError if it is not registered."""
@@ -212,9 +215,8 @@ class Master:
         by_agent: dict[str, dict[str, str]] = {}
         for framework in self._get("/frameworks").get("frameworks") or ():
             for task in framework.get("tasks") or ():
-                by_agent.setdefault(task.get("slave_id"), {})[framework["id"]] = (
-                    framework.get("name") or framework["id"]
-                )
+                names = by_agent.setdefault(task.get("slave_id"), {})
+                names[framework["id"]] = framework.get("name") or framework["id"]
         return by_agent
 
     def connected_frameworks(self) -> set[str]:
@@ -262,10 +264,8 @@ class Master:
         _require_success(self._send_to_leader("POST", "/api/v1", call), "TEARDOWN")
 
     def _call_for_agent(self, kind: str, agent: Agent) -> None:
-        _require_success(
-            self._send_to_leader("POST", "/api/v1", {"type": kind, kind.lower(): {"agent_id": {"value": agent.id}}}),
-            kind,
-        )
+        call = {"type": kind, kind.lower(): {"agent_id": {"value": agent.id}}}
+        _require_success(self._send_to_leader("POST", "/api/v1", call), kind)
 
     def _get(self, path: str) -> Json:
         document = _require_success(self._send_to_leader("GET", path), path, self._login_fix).json
@@ -306,7 +306,7 @@ class Master:
 
                 if answer.status not in NOT_LEADING:
                     # Try this master first from now on.
-                    self._masters.sort(key=url.__ne__)
+                    self._masters.sort(key=url.__ne__)  # False sorts first, and the others keep their order
                     return answer
 
             if failures and len(failures) == len(self._masters):
@@ -340,34 +340,37 @@ def is_agent_of_host(agent: Agent, host: Host) -> bool:
     return host.address == address or agent.hostname in host.aliases
 
 
-def parse_agent(view: Json) -> Agent:
+def parse_agent(document: Json) -> Agent:
     """Convert an agent's JSON from the master's `/slaves` to an `Agent`."""
     attributes = {
         name: value if isinstance(value, str) else f"{value:.15g}"
-        for name, value in (view.get("attributes") or {}).items()
+        for name, value in (document.get("attributes") or {}).items()
     }
-    domain = (view.get("domain") or {}).get("fault_domain") or {}
-    total, used = view.get("resources") or {}, view.get("used_resources") or {}
+    domain = (document.get("domain") or {}).get("fault_domain") or {}
+    total, used = document.get("resources") or {}, document.get("used_resources") or {}
 
     return Agent(
-        id=str(view.get("id", "")),
-        hostname=str(view.get("hostname", "")),
-        endpoint=str(view.get("pid", "")).rpartition("@")[2],
-        deactivated=bool(view.get("deactivated")),
-        state=str((view.get("drain_info") or {}).get("state", "")),
+        id=str(document.get("id", "")),
+        hostname=str(document.get("hostname", "")),
+        endpoint=str(document.get("pid", "")).rpartition("@")[2],
+        deactivated=bool(document.get("deactivated")),
+        state=str((document.get("drain_info") or {}).get("state", "")),
         attributes=attributes | {f"@{part}": domain[part]["name"] for part in ("region", "zone") if part in domain},
         total={name: total.get(name, 0) for name in SCALARS},
         free={name: total.get(name, 0) - used.get(name, 0) for name in SCALARS},
-        connected=bool(view.get("active", True)),
-        held=_list_held_resources(view),
+        connected=bool(document.get("active", True)),
+        held=_list_held_resources(document),
     )
 
 
-def _list_held_resources(view: Json) -> list[Json]:
+def _list_held_resources(document: Json) -> list[Json]:
     """Return the JSON of an agent's resources that are in use or outlast tasks, for `Agent.held`."""
-    reserved = (resource for of_role in (view.get("reserved_resources_full") or {}).values() for resource in of_role)
-    used = (resource for resource in view.get("used_resources_full") or () if not _outlasts_tasks(resource))
-    return [{**resource, "role": _static_role(resource)} for resource in (*filter(_outlasts_tasks, reserved), *used)]
+    reserved_by_role = document.get("reserved_resources_full") or {}
+    reserved = [resource for resources in reserved_by_role.values() for resource in resources]
+    lasting = [resource for resource in reserved if _outlasts_tasks(resource)]
+    # A lasting resource that is in use is already in the list above, and must not be counted twice.
+    used = [resource for resource in document.get("used_resources_full") or () if not _outlasts_tasks(resource)]
+    return [{**resource, "role": _static_role(resource)} for resource in (*lasting, *used)]
 
 
 def _outlasts_tasks(resource: Json) -> bool:

@@ -27,7 +27,8 @@ def allowed_agents(
 
     `placed` has the agent of each existing instance. The constraints are returned as text, such as `hostname UNIQUE`.
     """
-    allowed, rules = candidates, []
+    allowed = candidates
+    rules: list[str] = []
     for constraint in requirements.read_constraints(app.spec):
         values = [agent.value_of(constraint.fieldName) for agent in placed]
         remaining = [agent for agent in allowed if _allows(constraint, agent.value_of(constraint.fieldName), values)]
@@ -37,14 +38,14 @@ def allowed_agents(
     return allowed, rules
 
 
-def _allows(constraint: Constraint, here: str | None, values: Sequence[str | None]) -> bool:
+def _allows(constraint: Constraint, agent_value: str | None, placed_values: Sequence[str | None]) -> bool:
     """Check whether a constraint allows one more instance on an agent.
 
     `agent_value` is that agent's value of the constrained field, such as its host name. `placed_values` are the values
     of that field on the agents of the existing instances.
     """
     try:
-        return allows(constraint, here, values)
+        return allows(constraint, agent_value, placed_values)
     except (re.error, ValueError):
         # Apache Marathon accepts Java regular expressions that Python cannot evaluate. Assume that the agent is
         # allowed, because waiting for a replacement is safer than killing an instance.

@@ -43,7 +43,7 @@ def sum_resources_with_volumes(app: AppState) -> dict[str, float]:
 
 def why_pinned(app: AppState) -> str:
     """Return why a replacement cannot start while the old instance is running, or "" if it can."""
-    if app.is_resident:
+    if app.is_resident:  # persistent volumes bind each instance to its agent
         return "it has local volumes"
     if is_pod(app.spec):
         return ""
@@ -62,8 +62,9 @@ def read_constraints(definition: Spec) -> list[Constraint]:
     placement = (definition.get("scheduling") or {}).get("placement") or {}
     pod_rules = placement.get("constraints") or ()
     job_rules = definition.get("placement", {}).get("constraints", ())
+    app_rules = definition.get("constraints") or ()
     rules = (
-        *(definition.get("constraints") or ()),
+        *app_rules,
         *((rule["fieldName"], rule["operator"], rule.get("value")) for rule in pod_rules),
         *((rule["attribute"], rule["operator"].replace("EQ", "IS"), rule.get("value")) for rule in job_rules),
     )
