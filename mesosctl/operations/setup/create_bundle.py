@@ -48,8 +48,9 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
     packages: Sequence[str]
     images: Sequence[str]
     apps: Sequence[str]
-    """Files with definitions whose images are added."""
+    """The files with definitions of apps, whose Docker images are added to the bundle."""
     repo_files: Sequence[Path]
+    """The .repo files that define the distribution's package repositories. Only dnf needs them."""
     tell: Callable[[str, int, int], None]
     """Receives the progress: what is being fetched, the bytes that have arrived, and their expected total."""
     _parts: Path = field(init=False)
@@ -58,7 +59,8 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
     def scope(self, *, dry_run: bool) -> Iterator[None]:
         """Provide the folder for the downloaded parts while the operation runs.
 
-        A dry run uses a temporary folder. That of a real run survives a failure, so that the next run can continue.
+        A dry run uses a temporary folder. A real run uses `FILE.parts`, which survives a failure, so that the next run
+        can continue.
         """
         lasting = f"{self.file}.parts"
         try:
@@ -70,6 +72,7 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
 
     def plan(self) -> BundlePlan:
         """Check the request, and work out what has to be downloaded."""
+        # A system may be listed more than once.
         systems = list({system.name: system for system in self.systems}.values())
         requirements.check_bundle_possible(self.cluster, systems)
         if not self.file.absolute().parent.is_dir():

@@ -56,7 +56,10 @@ def write_files(cluster: Cluster, family: str, directory: Path, *, force: bool, 
 def _write_trees(
     directory: Path, trees: Mapping[str, Sequence[rendered.Rendered]], shared: Mapping[str, rendered.Rendered]
 ) -> None:
-    """Write each host's folder and the shared one. A file that has moved between them is deleted from its old place."""
+    """Write each host's folder and the shared folder.
+
+    If a file was shared in an earlier run and no longer is, or the reverse, its old copy is deleted.
+    """
     for host, files in trees.items():
         own = [file for file in files if shared.get(file.path) != file]
         _write_tree(f"{directory}/{host}", own, gone=shared.keys() - {file.path for file in own})
@@ -77,10 +80,11 @@ def _prepare_folder(directory: Path, force: bool) -> None:
 
 
 def _find_too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) -> dict[str, rendered.Rendered]:
-    """Return the files whose copies for all hosts would have more than `COPIES` characters, by path.
+    """Return the files whose copies for all hosts would together exceed `MAX_CHARACTERS_OF_COPIES`, by path.
 
     Such a file lists every host and is on every host, so its copies grow with the square of the number of hosts.
     """
+    # A file of at most this size stays within the limit even if every host has a copy.
     least = COPIES // (len(trees) or 1)
     counts = Counter(file for files in trees.values() for file in files if len(file.content) > least)
     shared: dict[str, rendered.Rendered] = {}
@@ -137,7 +141,7 @@ def _make_folder(folder: str) -> bool:
 
 @functools.cache
 def _list_parent_folders(path: str) -> tuple[str, ...]:
-    """The parent folders of a path, the outermost first."""
+    """Return the parent folders of an absolute path, the outermost first: `/a` and `/a/b` for `/a/b/c`."""
     names = path.split("/")
     return tuple("/".join(names[:end]) for end in range(2, len(names)))
 

@@ -1,7 +1,8 @@
 """Runs the preflight checks, which test whether hosts are fit to be set up, and change nothing.
 
 `mesosctl check` runs them on the selected hosts. An interactive `bootstrap` runs them before it sets up new hosts. The
-checks themselves are in `inspection/check`.
+checks themselves are in `inspection/check`. Each of their results is a `Problem`, and `refuse` raises RefusedError for
+the problems whose ids the operator has not passed to `--accept`.
 """
 
 from __future__ import annotations
@@ -29,7 +30,10 @@ LEFT_TO_THE_RUN = (SAFETY, "lock", "proxy-override", "authentication")
 The check for locks, for example, would find only the lock of `bootstrap`.
 """
 INSTALLED_BY_BOOTSTRAP = ("tools", "python", "selinux")
-"""The checks whose warnings `bootstrap` does not print. They announce what it is about to do, as its plan does."""
+"""The checks whose warnings `bootstrap` does not print.
+
+These warnings only announce what `bootstrap` is about to install or change, which its plan shows anyway.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +53,10 @@ def check_hosts(context: ClusterReader) -> Preflight:
     with context.open_run() as run:
         gather_deeply(run)
         proxy.gather_proxy_facts(run)
+        # The selected hosts are compared with the hosts of ZooKeeper and the masters, even if those are not selected.
         unchecked = run.facts_of([host for host in servers(context.cluster) if host.name not in run.report.hosts])
+        # Find out about packages: what the hosts need from the offline bundle, or else what installing ours would
+        # change.
         if source:
             source.survey(run, steps_for(context.limit))
         else:
@@ -65,10 +72,10 @@ def have_passed(results: Sequence[Problem]) -> bool:
 
 
 def check_new_hosts(context: ClusterReader) -> None:
-    """Raise RefusedError if a host that has no services yet fails a check, unless the operator accepts its id.
+    """Raise RefusedError if a host that has no services yet fails a check, unless the operator accepts that check's id.
 
-    Warnings are printed. Hosts that are set up already are not judged, because `bootstrap` is also the cure for many of
-    their errors, such as an expired certificate.
+    Warnings are printed. The results of hosts that are set up already are ignored, because `bootstrap` is also the cure
+    for many of their errors, such as an expired certificate.
     """
     new_hosts = _find_new_hosts(context)
     if not new_hosts:
@@ -97,7 +104,7 @@ def check_new_hosts(context: ClusterReader) -> None:
 
 
 def _try_proxy_login(context: ClusterReader) -> None:
-    """Test the proxy's login from one host, and raise RefusedError if the proxy rejects it.
+    """Test the proxy's user name and password from one host, and raise RefusedError if the proxy rejects them.
 
     This comes before all hosts try their package sources, because so many wrong passwords would lock the account.
     """
@@ -115,9 +122,11 @@ def _try_proxy_login(context: ClusterReader) -> None:
 def _find_new_hosts(context: ClusterReader) -> list[str]:
     """Return the names of the selected hosts that have none of the cluster's services yet.
 
-    A host that does not answer counts as new only if the whole cluster is new. A running cluster works without it.
+    A host that does not answer counts as new only if the whole cluster is new. A running cluster works without that
+    host.
     """
     selected = [host.name for host in context.limit.hosts]
+    # `facts.enabled` has the services that mesosctl has enabled on the host.
     installed = {name for name, facts in context.facts.items() if facts.enabled}
     if not installed:
         return selected

@@ -2,6 +2,9 @@
 
 The proxy is the HTTP proxy through which the hosts reach the internet. The operations write or remove its settings for
 every tool on the hosts, such as the package manager and Docker, and for the cluster's own services.
+
+A "trial" is a test request that a host sends through the proxy, and a "login" is the proxy's user name and password.
+`proxy_gate` has the safety check that makes such requests before the settings change.
 """
 
 from __future__ import annotations
@@ -41,9 +44,10 @@ proxy.
 class SetProxy(StepsOperation):
     """Writes the proxy settings to the selected hosts.
 
-    It tests them first, because a wrong password would cut every tool off from the internet.
+    It tests the settings first, because a wrong password would cut every tool off from the internet.
     """
 
+    # `check` tests the proxy, so the runner of operations need not.
     tries_proxy = True
 
     def __init__(self, url: str | None = None) -> None:
@@ -60,6 +64,7 @@ class SetProxy(StepsOperation):
         return replace(plan, changes_this_machine=True)
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
+        # This is the context with which `plan` has made the plan, so it has the edited inventory.
         edited = plan.changes[0].context
         proxy_gate.try_changed_settings(edited, command=self.action, always=True)
         print_proxy_warnings(edited, overrides=True)
@@ -144,13 +149,15 @@ def print_proxy_warnings(context: ClusterReader, *, overrides: bool) -> None:
 
 
 def _list_warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
-    """Yield the likely mistakes in the proxy settings, and advice about what this run introduces.
+    """Yield the likely mistakes in the proxy settings, and advice about the settings that are new in this run.
 
     Later runs do not repeat the advice, but `mesosctl check` gives it at any time.
     """
     yield from proxy_advice.warnings(context.cluster)
     if is_new:
         yield from proxy_advice.login_notes(context.cluster)
+
+    # The note about a Docker registry mirror is given if the proxy is new, or if no agent's Docker has that mirror yet.
     engines = [context.facts[host.name].docker_engine for host in hosts if host.has(Role.AGENT)]
     for mirror, note in proxy_advice.mirror_notes(context.cluster).items():
         if engines and (is_new or not any(mirror.rstrip("/") in (engine.settings or "") for engine in engines)):
@@ -158,6 +165,7 @@ def _list_warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: boo
 
 
 def _warn_of_overrides(context: ClusterReader) -> None:
+    """Warn of settings on the hosts that take precedence over our proxy settings."""
     with context.open_run() as run:
         run.gather()
         by_host = proxy_overrides.gather(run)

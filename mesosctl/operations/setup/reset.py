@@ -1,15 +1,20 @@
 """Implements `mesosctl reset`, which undoes everything that mesosctl changed on the hosts.
 
-A reset lists its steps in the order of a bootstrap, and then reverts them from last to first. The agents stop their
-tasks, the services stop, their data is deleted if `--data` was given, and the components are uninstalled. The
-operator's SSH key is removed late. Finally mesosctl's own *notes* on the host, which list what it has changed there,
-are deleted once they are empty.
+A reset lists its steps in the order of a bootstrap, and then reverts them from last to first. Each step has a stage,
+which gives it a name and a title, and a function that returns a host's resources, such as files, packages and services.
+A reset reverts each resource, so the `Command` resources here do their work in `revert`, and are never applied.
+
+The agents stop their tasks, the services stop, their data is deleted if `--data` was given, and the components are
+uninstalled. The operator's SSH key is removed near the end. Finally mesosctl's own *notes* on the host, which list what
+it has changed there, are deleted once they are empty.
 
 If the data stays, so do the secrets that are needed to use it: the masters' copy of the passwords, and the key of the
-apps' secrets. Any control machine can then install the cluster again.
+apps' secrets. The cluster can then be installed again from any machine that runs mesosctl.
 
 The components undo only what the inventory declares now. What remains from a host's former roles and settings is found
-through its notes: see `_list_leftovers`.
+through the host's notes: see `_list_leftovers`.
+
+`limit` is the selection of hosts and stages that `--limit` has made. `limit.stages` is None if all stages are selected.
 """
 
 from __future__ import annotations
@@ -46,6 +51,7 @@ from mesosctl.tasks.ssh import accounts
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper.members import get_server_data
 
+# The stages that only a reset has.
 TASKS = Stage("tasks", "Tasks of the agents", ())
 FORMER = Stage("former", "Services of removed roles", ())
 EARLIER = Stage("earlier", "Files of removed roles and settings", ())
@@ -61,7 +67,7 @@ class ResetPlan(Plan):
     keep_access: frozenset[str]
     """The hosts that keep the operator's SSH key, because there is no other way to log in to them."""
     holdings: Sequence[Holdings] = ()
-    """The tasks that will be stopped and the volumes, for each agent."""
+    """For each agent, the tasks that will be stopped and the volumes that it has."""
 
 
 @dataclass(kw_only=True)
@@ -70,6 +76,7 @@ class Reset(Operation[ResetPlan, Outcome]):
 
     data: bool
     action = "reset"
+    # The operator may accept that this machine lacks the certificates and passwords of a secured cluster.
     works_without_vault = True
 
     def plan(self, context: ClusterReader) -> ResetPlan:
@@ -98,7 +105,11 @@ class Reset(Operation[ResetPlan, Outcome]):
         return plan
 
     def impact(self, plan: ResetPlan, context: ClusterReader) -> Impact:
-        """Return which hosts leave and which apps are interrupted. Apps are watched only if agents alone are reset."""
+        """Return which hosts leave and which apps are interrupted.
+
+        The apps can be watched afterwards only if the reset covers all stages, and no host of ZooKeeper, a master or
+        Marathon.
+        """
         hosts = context.limit.hosts
         if context.limit.stages is not None or any(host.is_server for host in hosts):
             return Impact(is_watched=False)
@@ -106,8 +117,10 @@ class Reset(Operation[ResetPlan, Outcome]):
         return Impact(leaving=[host.name for host in hosts], interrupted=interrupted_apps)
 
     def apply(self, plan: ResetPlan, context: ClusterWriter) -> Outcome:
+        # The plan lists the steps in the order in which they are undone, but `apply_steps` reverses them itself.
         report = context.apply_steps(plan.steps[::-1], revert=True, diff=context.diff, release_locks=True)
         _note_kept_keys(report, plan.keep_access)
+        # Once the whole cluster is gone, delete this machine's copy of the cluster record, which lists its members.
         if context.is_whole and context.limit.stages is None and not report.failed:
             cache.delete_record(context.cluster)
         return Outcome(report=report)
@@ -116,8 +129,8 @@ class Reset(Operation[ResetPlan, Outcome]):
 def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
     """Return a refusal if deleting the data would orphan tasks or volumes on agents that `--limit` leaves out.
 
-    That happens if all ZooKeeper servers are selected, because their data describes the whole cluster, including those
-    agents.
+    That happens if all ZooKeeper servers are selected, because their data describes the whole cluster, including the
+    agents that are not selected. A refusal stops the reset, unless the operator overrides it with `--accept`.
     """
     cluster, selected = context.cluster, {host.name for host in context.limit.hosts}
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
@@ -143,7 +156,7 @@ def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
 def _leaves_state_behind(context: ClusterReader) -> bool:
     """Return whether the reset covers a whole ZooKeeper ensemble that has data.
 
-    Only then are the secrets kept with the data. A server that leaves a cluster which lives on must not keep them.
+    Only then are the secrets kept with the data. If the cluster lives on, a server that leaves it must not keep them.
     """
     cluster = context.cluster
     servers = cluster.with_role(Role.ZOOKEEPER)
@@ -230,6 +243,7 @@ def _spare_secrets(step: Step) -> Step:
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         spared = {item.id for item in secret_keys.resources(cluster, host, facts)}
+        # The passwords are stored in the folder of notes, so that folder has to stay too.
         if facts.record.passwords:
             spared |= {revision.removed_file(revision.PASSWORDS).id, _make_notes_cleanup().id}
         return [item for item in step.resources(cluster, host, facts) if item.id not in spared]
@@ -242,7 +256,9 @@ def _is_operator_key(resource: Resource) -> bool:
 
 
 class DataFolder(NamedTuple):
-    """The names of the entries that the cluster's services write into one folder of data or logs."""
+    """The names of the entries (files and subfolders) that the cluster's services write into one folder of data or
+    logs.
+    """
 
     entries: tuple[str, ...] = ()
     """The entries of all services that are declared or configured to use the folder."""
@@ -277,8 +293,8 @@ def _find_data_folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, 
 def _make_folder_cleanup(path: str, folder: DataFolder) -> Command:
     """Return a resource whose reversal deletes what our services wrote into a folder, but not the folder itself.
 
-    The folder is removed with its component. If the host's notes do not list it as ours, only the entries of installed
-    services are certain to be ours, and the others stay.
+    The folder is removed with its component. If the host's notes do not list the folder as ours, only the entries of
+    installed services are certain to be ours, and the other entries stay.
     """
     quoted, entries, in_use = (shlex.quote(text) for text in (path, *map(format_entries, folder)))
     select = f"if is_ours {quoted}; then entries={entries}; else entries={in_use}; fi\n"
@@ -303,7 +319,7 @@ def _find_installed_components(facts: Facts) -> list[Component]:
 def _list_former_services(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the services of roles that the host no longer has.
 
-    They are stopped before the services of its present roles, which they may depend on.
+    They are stopped first, because they may depend on the services of the host's present roles.
     """
     gone = (component for component in _find_installed_components(facts) if not host.has(component.role))
     return [ServiceRemoved(name=component.service, manager=facts.init) for component in gone]
@@ -312,7 +328,7 @@ def _list_former_services(cluster: Cluster, host: Host, facts: Facts) -> list[Re
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the packages, releases, folders and files that earlier roles and settings may have left on a host.
 
-    Whatever the ordinary stages `packages` and `configure` undo is left out.
+    Resources that the ordinary stages `packages` and `configure` undo are omitted.
     """
     present = [
         item
@@ -320,6 +336,7 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
         for item in tasks.resources_of(tasks.get_stage(name), cluster, host, facts)
     ]
 
+    # Packages that the inventory no longer declares are removed, except those that the reset needs itself.
     declared_packages = {name for item in present if isinstance(item, Packages) for name in item.names}
     packages = tuple(name for name in facts.mesos.packages if name not in declared_packages and name not in KEPT)
     resources: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
@@ -333,6 +350,7 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     for component in COMPONENTS:
         resources += component.leftovers(cluster, host, facts)
 
+    # A command without a `revert` undoes nothing. The dict removes duplicates.
     undone_elsewhere = {item.id for item in present if not isinstance(item, Command) or item.revert}
     return list({item.id: item for item in resources if item.id not in undone_elsewhere}.values())
 
@@ -343,7 +361,7 @@ def _list_last_undone(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
 
 
 def _list_own_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return mesosctl's own files on a host: its folder of notes, the host's identity and the cluster's record."""
+    """Return mesosctl's own files on a host: its folder of notes, the host's identity and the cluster record."""
     return [_make_notes_cleanup(), identity.make_reset_resource(), *map(revision.removed_file, revision.NAMES)]
 
 

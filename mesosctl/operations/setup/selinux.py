@@ -11,9 +11,9 @@ from mesosctl.tasks import Stage, selinux
 
 
 def set_selinux(mode: SelinuxMode) -> StepsOperation:
-    """Return the operation that puts the hosts into `mode`.
+    """Return the operation that puts the hosts into the SELinux mode of the cluster that it is run with.
 
-    The mode is really taken from the cluster, so run the operation with the result of `with_selinux_mode`.
+    Run it with the cluster that `with_selinux_mode` returns. `mode` appears only in the question to the operator.
     """
     step = Step(Stage("selinux", "SELinux", ("selinux",)), selinux.resources)
     return StepsOperation(action="selinux set", steps=[step], question=f"Set SELinux to {mode}?")
@@ -21,4 +21,5 @@ def set_selinux(mode: SelinuxMode) -> StepsOperation:
 
 def with_selinux_mode(cluster: Cluster, mode: SelinuxMode) -> Cluster:
     """Return the cluster as if its inventory set this mode."""
+    # If an inventory omits the mode, the default never turns SELinux on. An explicit mode must be able to.
     return replace(cluster, selinux=mode, origins=replace(cluster.origins, omits_selinux=False))

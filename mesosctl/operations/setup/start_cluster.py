@@ -27,19 +27,18 @@ class StartCluster(Operation[Plan, Outcome]):
 
     def plan(self, context: ClusterReader) -> Plan:
         """Plan the steps that start the services, on all hosts but those with outdated secrets."""
-        # These hosts have secrets from before a rotation, as after a return to a snapshot. Their services would never
-        # become ready.
+        # These hosts have certificates from before a rotation of the CA, as after a return to a snapshot. Their
+        # services would never become ready.
         outdated_hosts = authority.find_hosts_behind(context.cluster, context.facts)
         return plan_steps(context, [_skip_hosts(step, outdated_hosts) for step in make_start_steps()], "")
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
+        # If all hosts are selected, refuse to start a cluster whose ZooKeeper has lost its data or its quorum.
         if context.is_whole:
             require_no_disaster(context)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
-        """Start the services. Then mark the hosts as failed that have outdated secrets, or lack one of their
-        services.
-        """
+        """Start the services. Then mark each host as failed that has outdated secrets, or lacks one of its services."""
         report = context.apply_steps(plan.steps, release_locks=True)
         outdated_hosts = authority.find_hosts_behind(context.cluster, context.facts)
 

@@ -1,11 +1,12 @@
 """Predicts which entries of the agents' trash will be deleted to make room when volumes are filled with new data.
 
-The *trash* holds the data of deleted and overwritten volumes. `restore`, with or without `--app`, and `volume import`
-use this prediction in their plans.
+The *trash* holds the data of deleted and overwritten volumes, each as one *entry*. `restore`, with or without `--app`,
+and `volume import` use this prediction in their plans.
 
 New data is written next to the old. If that leaves a disk with less than its headroom (the part that the agent keeps
-free), the agent deletes entries of its trash, whichever app they belong to. It deletes the oldest first, and last those
-that are claimed for an app's next volume. Entries that are less than a day old are deleted only if the disk gets full.
+free), the agent deletes entries of its trash, whichever app they belong to. It deletes the oldest first. Entries that
+are *claimed*, which means reserved for an app's next volume, come last. Entries that are less than a day old are
+deleted only if the disk gets full.
 """
 
 from __future__ import annotations
@@ -70,7 +71,7 @@ def estimate(fills: Iterable[Fill], holdings: Sequence[Holdings]) -> FillCost:
     """Return which trash entries the fills endanger, which volumes they overwrite, and how much each disk may get.
 
     `holdings` lists each agent's volumes and trash, and must include their measured sizes. A new volume counts against
-    every disk on which it may be created, because nobody knows yet which it will be.
+    every disk on which it may be created, because nobody knows yet which disk that will be.
     """
     volumes = {volume.id: volume for agent in holdings for volume in agent.volumes}
     trash: dict[Disk, list[StoredVolume]] = defaultdict(list)
@@ -105,14 +106,15 @@ def list_possible_hosts(cluster: Cluster, definition: Spec) -> list[str]:
 
 
 def _predict_deletions(entries: Sequence[StoredVolume], incoming_bytes: int) -> Iterator[StoredVolume]:
-    """Yield the trash entries of one disk that the agent would delete to take this many bytes, in its order."""
+    """Yield the trash entries of one disk that the agent would delete to make room for this many bytes, in order."""
+    # All entries are on the same disk, so any of them tells whether the agent limits how full that disk may get.
     if entries[0].trash_room is None or not incoming_bytes:
         return
 
     freed = 0
     for entry in sorted(entries, key=lambda entry: (bool(entry.claim), entry.since or 0.0)):
-        # If the room is 0, the disk may be over its limit by any amount, since the agent does not report how far. Then
-        # every entry is at risk.
+        # The room is how many more bytes fit on the disk before this entry may be deleted. If it is 0, the disk may be
+        # over its limit by any amount, since the agent does not report how far. Then every entry is at risk.
         room = entry.room_until_deletion
         if not room or incoming_bytes >= room + freed:
             yield entry

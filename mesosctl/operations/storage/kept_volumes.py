@@ -18,8 +18,10 @@ from mesosctl.tasks import Stage
 
 STAGE = Stage("kept", "Volumes that cannot move", ())
 FOLDER = ".mesosctl-kept-volumes"
-"""The folder for kept volumes, in the agent's work directory. Because of its prefix, a reset does not delete it, and it
-is no reason to refuse the host if it joins again.
+"""The folder for kept volumes, in the agent's work directory.
+
+The prefix of its name marks it as mesosctl's. So a reset does not delete it, and the host may join the cluster again
+although its work directory is not empty.
 """
 
 
@@ -33,7 +35,7 @@ class KeptVolume:
 def choose_kept(holdings: Sequence[Holdings], moved: Collection[str]) -> list[KeptVolume]:
     """Return each existing volume whose id is not in `moved`, with the path where its data will stay.
 
-    Volumes that Marathon does not know are included.
+    `holdings` lists the volumes of each agent. Volumes that Marathon does not know are included.
     """
     kept = []
     for agent in holdings:
@@ -58,7 +60,8 @@ def _build_rename(kept: KeptVolume) -> Command:
     source, target = shlex.quote(kept.volume.path), shlex.quote(kept.path)
     parent = shlex.quote(str(PurePosixPath(kept.path).parent))
     # Only root may enter the folder, because the volume's uid may later belong to another account. Another framework
-    # may use a volume id twice, so what an earlier removal has kept under that name gets a number.
+    # may use a volume id twice, so an earlier removal may have kept a volume under the same name. `--backup=numbered`
+    # keeps that older volume under a numbered name.
     rename = f"(umask 077 && mkdir -p {parent}) && mv -T --backup=numbered {source} {target} && sync {parent}"
     return Command(
         name=f"volume {kept.volume.id}, kept as {kept.path}", check=f"[ -d {source} ]", apply="false", revert=rename

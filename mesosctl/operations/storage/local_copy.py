@@ -2,11 +2,11 @@
 
 The task is stopped while the copy is made, and runs again while the copy is downloaded. A script on the host
 (`local_copy.bash`) owns the copy, so the agent is not involved. This module sends the script one-byte *orders*, and
-repeats the current one as a heartbeat. The script deletes the copy if the orders stop or the disk fills up.
+repeats the current order as a heartbeat. The script deletes the copy if the orders stop or the disk fills up.
 
-If the file system has reflinks, the copy is a clone in a folder that belongs to root. Otherwise it is the finished tar
-stream, in a file without a name. A volume that is a whole disk always gets the latter, because a clone would lie inside
-the volume, where its task could change it.
+If the file system has reflinks, the copy is a clone in a folder that belongs to root. Otherwise the copy is the
+finished tar stream, in a file without a name. A volume that is a whole disk always gets such a file, because a clone
+would lie inside the volume, where the task could change it.
 """
 
 from __future__ import annotations
@@ -35,12 +35,14 @@ TICK_SECONDS = 0.2
 REPEAT_SECONDS = 1.0
 """How often the current order is repeated, to show that mesosctl is still there."""
 SILENCE_SECONDS = 120.0
-"""After this long without an order the script deletes the copy. A connection counts as lost after half of it."""
+"""After this long without an order the script deletes the copy. An SSH connection counts as lost in half that time."""
 BOOT_RULES = "/etc/tmpfiles.d"
+"""The folder for the rule with which systemd deletes a leftover copy at the next boot."""
 NO_ROOM, SILENCE = 91, 92
 """Exit statuses of the script."""
 REASONS = {NO_ROOM: "the disk is filling up", SILENCE: f"mesosctl was silent for {SILENCE_SECONDS:g} s"}
 WAIT, COPY, SEND = b"w", b"c", b"s"
+"""The orders: keep waiting, make the copy, and send the copy."""
 
 
 class NoCopy(MesosctlError):
@@ -60,7 +62,7 @@ class Demand:
 class LocalCopy:
     """Controls the script that keeps the copy of one volume.
 
-    Call `measure`, `make` and `read` in this order. They raise NoCopy and TransportError.
+    Call `measure`, `make` and `read` in this order. They raise CopyError and TransportError.
     """
 
     def __init__(self, volume: StoredVolume, pipe: Dialogue) -> None:
@@ -85,6 +87,7 @@ class LocalCopy:
 
     def measure(self) -> Demand:
         """Return how much space the copy needs, and how much there is. The task may still be running."""
+        # The script answers `ready DEVICE NEEDED ROOM`.
         device, needed, room = map(int, self._read_answer().split()[1:])
         return Demand(device, needed, max(room, 0))
 
@@ -94,7 +97,7 @@ class LocalCopy:
         self._read_answer()
 
     def read(self) -> Generator[bytes, None, None]:
-        """Yield the copy as a tar stream, like `read_volume`. Raises NoCopy at the end if the stream is incomplete."""
+        """Yield the copy as a tar stream. Raises CopyError at the end if the stream is incomplete."""
         self._send_order(SEND)
         yield from self._pipe.rest()
         if self._pipe.finish() != 0:
@@ -130,22 +133,25 @@ class LocalCopy:
 def build_script(volume: StoredVolume, headroom: float) -> str:
     """Return the shell script that keeps the copy of a volume.
 
-    `headroom` is the fraction of each disk that the agent keeps free, according to the inventory. The value that the
-    agent reports, or the default, is used instead if it is larger.
+    `headroom` is the fraction of each disk that the agent keeps free, according to the inventory. The script gets the
+    largest of three values: this one, the one that the agent reports, and the default.
     """
+    # `trash_limit` is the fraction of the disk in use at which the agent starts to delete the data of destroyed volumes
+    # (its "trash").
     reported = 1 - volume.trash_limit if volume.trash_limit else 0.0
     headroom = max(headroom, reported, DEFAULT_HEADROOM)
 
     variables = {
         "volume": volume.path,
+        # The folder in which a clone is made. A volume's path is `PLACE/roles/ROLE/ID`.
         "place": "" if is_whole_disk(volume) else PurePosixPath(volume.path).parents[2],
         "prefix": COPY_PREFIX,
         "file": f".trash-{secrets.token_hex(4)}",  # on a whole disk, agents and exports ignore such a name
         "trash": ON_WHOLE_DISK,
         "boot_rules": BOOT_RULES,
-        # In thousandths of the disk that must stay free. The copy is made only if the disk will not count as "filling"
-        # afterwards. If other writers then take it halfway from there to where the agent empties its trash, the copy is
-        # deleted.
+        # These two are thousandths of the disk that must stay free. The copy is made only if `ample_part` will still be
+        # free afterwards. If other writers then leave less than `least_part`, the copy is deleted, well before the
+        # agent would empty its trash.
         "ample_part": round(1000 * (headroom + MARGIN)),
         "least_part": round(1000 * (headroom + MARGIN / 2)),
         "tick_seconds": TICK_SECONDS,

@@ -1,8 +1,8 @@
 """Reads the contents of persistent volumes and replaces them, as tar streams over SSH, with the host's GNU tar.
 
-To *fill* a volume is to replace its contents. The new data is unpacked next to the volume, and swapped in only once it
-is complete. The bundled agent does the swap itself, and puts the old data into its *trash*. With Apache Mesos, the
-scripts of `volume_swap.py` do it.
+To *fill* a volume is to replace its contents. The new data is unpacked next to the volume, in a directory called the
+*inbox*, and swapped in only once it is complete. The agent of mesosctl's own Mesos does the swap itself, and keeps the
+old data for a while in its *trash*. With Apache Mesos, the scripts of `volume_swap.py` do the swap.
 
 This is delicate, because root reads files that a task controls, and writes files that anybody may have made. GNU tar is
 built for both: it opens each name relative to its directory without following links, refuses names with `..`, and
@@ -42,9 +42,12 @@ FILES_CHANGED = 1
 NO_TAR, NO_ROOM = 90, 91
 """Exit statuses of the scripts."""
 DISARMED = "disarmed:"
+"""The prefix of the line on which the script `DISARM` prints its count."""
+# Options of tar, for extended attributes and ACLs, and for file capabilities.
 ATTRIBUTES = "--xattrs --xattrs-include='user.*' --xattrs-include='system.posix_acl_*'"
 CAPABILITIES = "--xattrs-include=security.capability"
 
+# The pieces of the shell scripts. `PACK` and `UNPACK` have placeholders for `str.format`.
 PRELUDE = f"""\
 export PATH={PATH} LC_ALL=C
 unset TAR_OPTIONS POSIXLY_CORRECT
@@ -79,14 +82,14 @@ class Filled:
     """The result of filling a volume."""
 
     disarmed: int = 0
-    """The number of device files that were deleted, plus that of files that lost their set-user-ID or set-group-ID
-    bit.
-    """
+    """How many device files were deleted and how many files lost their set-user-ID or set-group-ID bit, in total."""
 
 
 Meter = Callable[[str, int | None], AbstractContextManager[Callable[[int], None]]]
-"""Shows the progress of a transfer. It takes a title and the expected size, and gives a context manager, whose value is
-to be called with the number of bytes so far.
+"""A function that shows the progress of a transfer.
+
+It takes a title and the expected size, and returns a context manager. That yields a callback for the number of bytes so
+far.
 """
 
 
@@ -131,8 +134,8 @@ def count_bytes(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> 
 def read_volume(context: ClusterReader, volume: Volume, *, is_live: bool = False) -> Generator[bytes, None, None]:
     """Yield the contents of a volume as a tar stream. Its agent need not be running.
 
-    Raises MesosctlError at the end if the stream is incomplete. It also does if files changed while they were read,
-    unless `is_live` says that the volume is in use.
+    Raises MesosctlError at the end if the stream is incomplete. It is also raised if files changed while they were
+    read, unless `is_live` says that the volume is in use.
     """
     with connect_to_host(context, volume.host) as connection:
         result = yield from connection.download(PRELUDE + PACK.format(path=shlex.quote(volume.path)))
@@ -206,7 +209,7 @@ def connect_to_host(context: ClusterReader, host: str) -> Iterator[Connection]:
 def _receive_through_agent(context: ClusterReader, volume: Volume) -> Iterator[str]:
     """Yield the path of a directory for new data, which the agent provides.
 
-    If the block succeeds, the agent makes its contents those of the volume, and moves the old ones to its trash.
+    If the block succeeds, the agent moves the volume's old contents to its trash, and the new data into the volume.
     Otherwise the directory is deleted.
     """
     with context.apis() as apis:
@@ -243,9 +246,11 @@ def _receive_through_scripts(context: ClusterReader, volume: Volume) -> Iterator
     try:
         run(swap.prepare())
         yield swap.incoming
+        # Make the app's account the owner of the new files.
         if accounts:
             run(swap.hand_over(accounts))
-        # The hold that keeps the app stopped may have expired during the transfer.
+        # Check again that no task uses the volume. Marathon keeps the app stopped only for a limited time, which may
+        # have run out during the transfer.
         await_volume(context, volume.id, volume.host)
     except BaseException:
         # If this fails, the next filling of the volume deletes the leftovers.

@@ -41,6 +41,7 @@ class FileSummary:
     sha256: str
     """The checksum of the whole file, as sha256sum prints it."""
     has_checksum: bool = True
+    """Whether the file carries its own checksum in its last block, as an export does."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,8 +111,7 @@ def write(stream: BinaryIO, tar: Iterable[bytes]) -> FileSummary:
 
     checksum = _make_checksum_block(digest.hexdigest())
     digest.update(checksum)
-    # Write the last chunk and the checksum at once, because a tar that reads from a pipe exits at the end of the
-    # archive.
+    # A tar that reads from a pipe exits at the end of the archive, so a separate write of the checksum could fail.
     stream.write(last + checksum)
     return FileSummary(size + BLOCK, digest.hexdigest())
 
@@ -140,8 +140,8 @@ class TarSource:
     def chunks(self) -> Iterator[bytes]:
         """Yield the contents in chunks, and set `summary` at the end.
 
-        Raises RefusedError if the source is not a tar file. If it is truncated or has a wrong checksum, that is raised
-        in place of the last chunk.
+        Raises RefusedError if the source is not a tar file. If the source is truncated or has a wrong checksum, the
+        error is raised in place of the last chunk.
         """
         digest, size = hashlib.sha256(), 0
         start = held_back = self._read(len(HEADER))
@@ -152,8 +152,8 @@ class TarSource:
             )
             raise RefusedError("this is not a tar file", where=self.name, fix=fix)
 
-        # Always hold back the last two blocks, because the very last may be the checksum, which is not part of what it
-        # covers.
+        # Always hold back the last two blocks. They are either the end of an ordinary archive, or the very last one is
+        # the checksum, which covers only the bytes before it.
         while more := self._read(CHUNK):
             held_back += more
             chunk, held_back = held_back[: -len(END_OF_ARCHIVE)], held_back[-len(END_OF_ARCHIVE) :]
@@ -166,6 +166,7 @@ class TarSource:
         has_checksum = last_block.startswith(CHECKSUM)
         if has_checksum and last_block != _make_checksum_block(digest.hexdigest()):
             raise RefusedError("the file is damaged: its checksum is wrong", where=self.name, fix="use another copy")
+        # A file without a checksum is incomplete if its header announces one, or if it lacks tar's end marker.
         if not has_checksum and (ANNOUNCEMENT.encode() in start or held_back != END_OF_ARCHIVE):
             raise RefusedError("the file is truncated, or its end was changed", where=self.name, fix="use another copy")
 
