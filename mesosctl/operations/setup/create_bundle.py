@@ -62,13 +62,15 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
         A dry run uses a temporary folder. A real run uses `FILE.parts`, which survives a failure, so that the next run
         can continue.
         """
-        lasting = f"{self.file}.parts"
+        lasting_folder = f"{self.file}.parts"
         try:
-            with tempfile.TemporaryDirectory() if dry_run else nullcontext(lasting) as folder:
+            with tempfile.TemporaryDirectory() if dry_run else nullcontext(lasting_folder) as folder:
                 self._parts = Path(folder)
                 yield
         except OSError as error:
-            raise MesosctlError(f"cannot be used: {error.strerror}", where=str(error.filename or lasting)) from None
+            raise MesosctlError(
+                f"cannot be used: {error.strerror}", where=str(error.filename or lasting_folder)
+            ) from None
 
     def plan(self) -> BundlePlan:
         """Check the request, and work out what has to be downloaded."""

@@ -85,8 +85,8 @@ def _find_too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) ->
     Such a file lists every host and is on every host, so its copies grow with the square of the number of hosts.
     """
     # A file of at most this size stays within the limit even if every host has a copy.
-    least = COPIES // (len(trees) or 1)
-    counts = Counter(file for files in trees.values() for file in files if len(file.content) > least)
+    harmless_size = COPIES // (len(trees) or 1)
+    counts = Counter(file for files in trees.values() for file in files if len(file.content) > harmless_size)
     shared: dict[str, rendered.Rendered] = {}
     for file, count in counts.items():
         if count > 1 and len(file.content) * count > COPIES:
@@ -121,10 +121,11 @@ def _write_tree(root: str, files: Iterable[rendered.Rendered], gone: Iterable[st
                 _create_file(temporary, file)
                 os.replace(temporary, path)
 
-        for obsolete in () if is_new_root else gone:
-            path = f"{root}{obsolete}"
-            with suppress(FileNotFoundError, NotADirectoryError):
-                os.unlink(path)
+        if not is_new_root:
+            for obsolete in gone:
+                path = f"{root}{obsolete}"
+                with suppress(FileNotFoundError, NotADirectoryError):
+                    os.unlink(path)
     except OSError as error:
         fix = "free some space, or use another folder"
         raise UsageError(f"cannot write {path}: {error.strerror}", fix=fix) from error

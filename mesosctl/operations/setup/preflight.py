@@ -49,21 +49,25 @@ def check_hosts(context: ClusterReader) -> Preflight:
 
     Nothing is changed. Raises KeyboardInterrupt after Ctrl-C.
     """
-    source = context.source
+    offline_bundle = context.source
     with context.open_run() as run:
         gather_deeply(run)
         proxy.gather_proxy_facts(run)
         # The selected hosts are compared with the hosts of ZooKeeper and the masters, even if those are not selected.
-        unchecked = run.facts_of([host for host in servers(context.cluster) if host.name not in run.report.hosts])
+        unselected_server_facts = run.facts_of(
+            [host for host in servers(context.cluster) if host.name not in run.report.hosts]
+        )
         # Find out about packages: what the hosts need from the offline bundle, or else what installing ours would
         # change.
-        if source:
-            source.survey(run, steps_for(context.limit))
+        if offline_bundle:
+            offline_bundle.survey(run, steps_for(context.limit))
         else:
             run.gather_extra(Extra.PACKAGES, package_removals.add_package_facts)
 
-    results = run_all_checks(run.cluster, run.facts, run.report.failures, unchecked)
-    return Preflight([source.adjust_preflight_result(result) for result in results] if source else results, run.facts)
+    results = run_all_checks(run.cluster, run.facts, run.report.failures, unselected_server_facts)
+    return Preflight(
+        [offline_bundle.adjust_preflight_result(result) for result in results] if offline_bundle else results, run.facts
+    )
 
 
 def have_passed(results: Sequence[Problem]) -> bool:
@@ -112,10 +116,12 @@ def _try_proxy_login(context: ClusterReader) -> None:
     if not (reached and context.cluster.proxy.configured):
         return
     with context.on(reached[0]).open_run() as run:
-        trials = proxy_trial.gather(run)
-    for name, host_trials in trials.items():
-        if trial := proxy_trial.find_refused_login(host_trials):
-            refusal = Problem(id="proxy-login", hosts=(name,), text=trial.message, fix=trial.fix, may_be_accepted=True)
+        results_by_host = proxy_trial.gather(run)
+    for name, host_results in results_by_host.items():
+        if rejection := proxy_trial.find_refused_login(host_results):
+            refusal = Problem(
+                id="proxy-login", hosts=(name,), text=rejection.message, fix=rejection.fix, may_be_accepted=True
+            )
             refuse([refusal], context.accepted)
 
 

@@ -121,7 +121,8 @@ class UnsetProxy(StepsOperation):
 
 def _make_unset_step(step: Step) -> Step:
     """Return a step that applies `step` as if the cluster had no proxy."""
-    # The run keeps the declared cluster, so that diffs still mask its password.
+    # Only the resources are computed without the proxy. The run itself keeps the declared cluster, so that diffs still
+    # mask the proxy's password.
     return Step(
         step.stage, lambda cluster, host, facts: step.resources(_without_proxy(cluster), host, facts), Effect.REMOVE
     )
@@ -140,8 +141,9 @@ def print_proxy_warnings(context: ClusterReader, *, overrides: bool) -> None:
     if not context.cluster.proxy.configured:
         return
     reached = proxy_gate.list_reached_hosts(context)
-    # The proxy is new if no host has it yet.
-    is_new = sum(map(len, proxy_gate.find_previous_proxies(context).values())) == len(reached)
+    # The proxy is new if no host has it yet, which means that every reached host has other settings, or none.
+    hosts_by_previous_proxy = proxy_gate.find_previous_proxies(context)
+    is_new = sum(len(hosts) for hosts in hosts_by_previous_proxy.values()) == len(reached)
     for warning in _list_warnings(context, reached, is_new=is_new):
         context.events.warn(f"warning: {warning}")
     if overrides:
@@ -191,8 +193,8 @@ def warn_of_outdated_apps(context: ClusterWriter) -> None:
             if has_new_settings and not host.failure:
                 changed.add(name)
 
-    installed = {name for name, facts in context.facts.items() if agent.SERVICE in facts.enabled}
-    agents = [context.cluster.host(name) for name in sorted(changed & installed)]
+    hosts_with_agent = {name for name, facts in context.facts.items() if agent.SERVICE in facts.enabled}
+    agents = [context.cluster.host(name) for name in sorted(changed & hosts_with_agent)]
     if not agents:
         return
 
@@ -220,7 +222,8 @@ def explain_failures(context: ClusterReader, report: Report) -> None:
     if not failures or not packages_use_proxy or report.interrupted:
         return
 
-    with context.on(context.cluster.host(next(iter(failures)))).open_run() as run:
+    first_failed_host = context.cluster.host(next(iter(failures)))
+    with context.on(first_failed_host).open_run() as run:
         trials = [trial for host_trials in proxy_trial.gather(run).values() for trial in host_trials]
     if trial := proxy_trial.find_refused_login(trials):
         for name, failure in failures.items():

@@ -90,9 +90,9 @@ class Reset(Operation[ResetPlan, Outcome]):
         reset_steps = build_steps(context.limit, data=self.data, keep_access=keep_access, keep_secrets=keep_secrets)
         plan = plan_steps(context, reset_steps, question, revert=True)
         holdings = list_workloads_at_risk(context) if context.limit.stages is None else ()
-        return ResetPlan(
-            **replace(plan, answer=context.cluster.name).fields(), keep_access=keep_access, holdings=holdings
-        )
+        # The operator has to confirm by typing the cluster's name.
+        plan = replace(plan, answer=context.cluster.name)
+        return ResetPlan(**plan.fields(), keep_access=keep_access, holdings=holdings)
 
     def check(self, plan: ResetPlan, context: ClusterReader) -> None:
         if self.data:
@@ -134,14 +134,14 @@ def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
     """
     cluster, selected = context.cluster, {host.name for host in context.limit.hosts}
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
-    agents = [host for host in cluster.with_role(Role.AGENT) if host.name not in selected]
-    if not (servers and agents and selected.issuperset(servers)):
+    unselected_agents = [host for host in cluster.with_role(Role.AGENT) if host.name not in selected]
+    if not (servers and unselected_agents and selected.issuperset(servers)):
         return []
 
-    with context.on(*agents).open_run() as run:
+    with context.on(*unselected_agents).open_run() as run:
         run.gather()
     in_use: list[str] = []
-    for host in agents:
+    for host in unselected_agents:
         facts = run.facts.get(host.name)
         if facts and (facts.mesos.tasks or facts.mesos.volumes):
             in_use.append(host.name)
@@ -163,9 +163,9 @@ def _leaves_state_behind(context: ClusterReader) -> bool:
     if any(host not in context.limit.hosts for host in servers):
         return False
 
-    surveyed = [context.facts[host.name] for host in servers if host.name in context.facts]
-    is_whole_ensemble = all(len(facts.zookeeper.peers) <= len(servers) for facts in surveyed)
-    return is_whole_ensemble and any(get_server_data(cluster, facts).commits for facts in surveyed)
+    server_facts = [context.facts[host.name] for host in servers if host.name in context.facts]
+    is_whole_ensemble = all(len(facts.zookeeper.peers) <= len(servers) for facts in server_facts)
+    return is_whole_ensemble and any(get_server_data(cluster, facts).commits for facts in server_facts)
 
 
 def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:
@@ -187,11 +187,16 @@ def build_steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_s
         raise UsageError("--data cannot be combined with stages", fix="leave the stages out of --limit")
 
     reverted = [_adjust_ssh_access(step, keep_access) for step in workflow.steps_for(limit)]
+
+    def insert_before(stage_name: str, new_step: Step) -> None:
+        stage_names = [step.stage.name for step in reverted]
+        reverted.insert(stage_names.index(stage_name), new_step)
+
     if data:
-        reverted.insert([step.stage.name for step in reverted].index("zookeeper"), Step(DATA, _list_data_deletions))
+        insert_before("zookeeper", Step(DATA, _list_data_deletions))
 
     if limit.stages is None:
-        reverted.insert([step.stage.name for step in reverted].index("packages"), Step(EARLIER, _list_leftovers))
+        insert_before("packages", Step(EARLIER, _list_leftovers))
         reverted = [
             Step(NOTES, _list_own_files),
             Step(RELEASES, _list_last_undone),
@@ -227,13 +232,11 @@ def _adjust_ssh_access(step: Step, keep_access: frozenset[str]) -> Step:
         declared = step.resources(cluster, host, facts)
         if host.name in keep_access:
             return [item for item in declared if not _is_operator_key(item)]
-        # The first resource is undone last. The block of keys for the account that we log in with has to be removed
-        # together with the host's notes about it.
-        return (
-            [accounts.build_cluster_key_removal(cluster), *declared]
-            if "ssh_keys" in step.stage.components
-            else declared
-        )
+        if "ssh_keys" not in step.stage.components:
+            return declared
+        # This resource comes first, so it is undone last. The block of keys for the account that we log in with has to
+        # be removed together with the host's notes about that block.
+        return [accounts.build_cluster_key_removal(cluster), *declared]
 
     return Step(step.stage, resources)
 
@@ -279,7 +282,9 @@ def _find_data_folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, 
         for path in paths:
             known = folders.get(path, DataFolder())
             in_use = known.in_use + entries if is_in_use else known.in_use
-            folders[path] = DataFolder(tuple(dict.fromkeys(known.entries + entries)), tuple(dict.fromkeys(in_use)))
+            all_entries = known.entries + entries
+            # `dict.fromkeys` removes duplicates and keeps the order.
+            folders[path] = DataFolder(tuple(dict.fromkeys(all_entries)), tuple(dict.fromkeys(in_use)))
 
     for component in COMPONENTS:
         installed = component.service in facts.mesos.installed
@@ -296,7 +301,10 @@ def _make_folder_cleanup(path: str, folder: DataFolder) -> Command:
     The folder is removed with its component. If the host's notes do not list the folder as ours, only the entries of
     installed services are certain to be ours, and the other entries stay.
     """
-    quoted, entries, in_use = (shlex.quote(text) for text in (path, *map(format_entries, folder)))
+    quoted = shlex.quote(path)
+    entries = shlex.quote(format_entries(folder.entries))
+    in_use = shlex.quote(format_entries(folder.in_use))
+    # `is_ours`, `has_own_entries`, `own_entries` and `delete_entry` are shell functions of the script on the host.
     select = f"if is_ours {quoted}; then entries={entries}; else entries={in_use}; fi\n"
     return Command(
         name=f"the cluster's files in {path}",

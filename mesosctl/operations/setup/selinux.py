@@ -15,7 +15,7 @@ def set_selinux(mode: SelinuxMode) -> StepsOperation:
 
     Run it with the cluster that `with_selinux_mode` returns. `mode` appears only in the question to the operator.
     """
-    step = Step(Stage("selinux", "SELinux", ("selinux",)), selinux.resources)
+    step = Step(Stage(name="selinux", title="SELinux", components=("selinux",)), selinux.resources)
     return StepsOperation(action="selinux set", steps=[step], question=f"Set SELinux to {mode}?")
 
 

@@ -30,7 +30,7 @@ class StartCluster(Operation[Plan, Outcome]):
         # These hosts have certificates from before a rotation of the CA, as after a return to a snapshot. Their
         # services would never become ready.
         outdated_hosts = authority.find_hosts_behind(context.cluster, context.facts)
-        return plan_steps(context, [_skip_hosts(step, outdated_hosts) for step in make_start_steps()], "")
+        return plan_steps(context, [_skip_hosts(step, outdated_hosts) for step in make_start_steps()], question="")
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
         # If all hosts are selected, refuse to start a cluster whose ZooKeeper has lost its data or its quorum.

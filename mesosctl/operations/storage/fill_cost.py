@@ -48,7 +48,7 @@ class EndangeredEntry:
     @property
     def way_out(self) -> str:
         """Advice on how to save the entry, or to free its space."""
-        id = self.entry.entry
+        id = self.entry.entry  # the id of the trash entry
         return f"`mesosctl volume export {id} FILE` saves it, and `mesosctl volume purge {id}` frees its space"
 
 
@@ -79,19 +79,24 @@ def estimate(fills: Iterable[Fill], holdings: Sequence[Holdings]) -> FillCost:
         trash[_disk(entry)].append(entry)
 
     replaced = []
-    certain: Counter[Disk] = Counter()
-    possible: Counter[str] = Counter()
+    certain_bytes: Counter[Disk] = Counter()
+    possible_bytes: Counter[str] = Counter()
     for fill in fills:
         if volume := volumes.get(fill.volume_id):
             replaced.append(volume)
-            certain[_disk(volume)] += fill.size
+            certain_bytes[_disk(volume)] += fill.size
         else:
-            possible.update(dict.fromkeys(fill.hosts, fill.size))
-    incoming = {(host, root): certain[host, root] + possible[host] for host, root in (*certain, *trash)}
+            for host in set(fill.hosts):
+                possible_bytes[host] += fill.size
+
+    # Only the disks that have a replaced volume or a trash entry matter.
+    incoming = {
+        (host, root): certain_bytes[host, root] + possible_bytes[host] for host, root in (*certain_bytes, *trash)
+    }
 
     endangered = []
     for disk, entries in trash.items():
-        certain_losses = list(_predict_deletions(entries, certain[disk]))
+        certain_losses = list(_predict_deletions(entries, certain_bytes[disk]))
         possible_losses = _predict_deletions(entries, incoming[disk])
         endangered += [
             EndangeredEntry(entry, depends_on_placement=entry not in certain_losses) for entry in possible_losses

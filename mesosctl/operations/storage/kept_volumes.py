@@ -39,12 +39,12 @@ def choose_kept(holdings: Sequence[Holdings], moved: Collection[str]) -> list[Ke
     """
     kept = []
     for agent in holdings:
-        roles = PurePosixPath(agent.work_dir, "volumes", "roles")
+        volumes_folder = PurePosixPath(agent.work_dir, "volumes", "roles")
         for volume in (volume for volume in agent.volumes if volume.id not in moved):
             path = PurePosixPath(volume.path)
             # A volume on another disk keeps its path, because a reset deletes nothing there.
-            if path.is_relative_to(roles):
-                path = PurePosixPath(agent.work_dir, FOLDER, path.relative_to(roles))
+            if path.is_relative_to(volumes_folder):
+                path = PurePosixPath(agent.work_dir, FOLDER, path.relative_to(volumes_folder))
             kept.append(KeptVolume(volume, str(path)))
     return kept
 

@@ -126,8 +126,8 @@ class LocalCopy:
     def _make_failure(self) -> NoCopy:
         """Wait for the script to exit, and return the error that says why it did."""
         status = self._pipe.finish()
-        complaint = next(iter(self._pipe.errors.splitlines()), f"its script ended with status {status}")
-        return NoCopy(REASONS.get(status) or printable(complaint), where=self._volume.host)
+        first_error_line = next(iter(self._pipe.errors.splitlines()), f"its script ended with status {status}")
+        return NoCopy(REASONS.get(status) or printable(first_error_line), where=self._volume.host)
 
 
 def build_script(volume: StoredVolume, headroom: float) -> str:

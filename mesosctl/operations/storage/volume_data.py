@@ -176,7 +176,10 @@ def fill_volume(
             raise _make_script_error(volume, "cannot be filled", result, "the volume is unchanged")
 
     context.record_change(f"{volume.id} filled", volume.host)
-    return Filled() if is_trusted else Filled(disarmed=int(result.errors.rpartition(DISARMED)[2].split()[0]))
+    if is_trusted:
+        return Filled()
+    after_prefix = result.errors.rpartition(DISARMED)[2]
+    return Filled(disarmed=int(after_prefix.split()[0]))
 
 
 def copy_volume(
@@ -234,7 +237,8 @@ def _receive_through_agent(context: ClusterReader, volume: Volume) -> Iterator[s
 @contextmanager
 def _receive_through_scripts(context: ClusterReader, volume: Volume) -> Iterator[str]:
     """Like `_receive_through_agent`, for an agent without a trash: scripts create the directory and swap it in."""
-    swap, accounts = Swap.for_volume(volume), _find_app_accounts(context, volume)
+    swap = Swap.for_volume(volume)
+    accounts = _find_app_accounts(context, volume)
 
     def run(script: str, fix: str = "the volume is unchanged") -> Completed:
         with connect_to_host(context, volume.host) as connection:
@@ -271,8 +275,8 @@ def _find_app_accounts(context: ClusterReader, volume: Volume) -> list[str]:
     with context.apis() as apis:
         definition = next((item for item in apis.marathon.definitions() if item["id"] == volume.app), None)
     flags = context.cluster.marathon.flags
-    default = flags.get("task_user") or context.cluster.hardening.task_user or flags.get("mesos_user")
-    return list_host_accounts(definition, default) if definition else []
+    default_user = flags.get("task_user") or context.cluster.hardening.task_user or flags.get("mesos_user")
+    return list_host_accounts(definition, default_user) if definition else []
 
 
 def _make_script_error(volume: Volume, what: str, result: Completed, fix: str) -> MesosctlError:

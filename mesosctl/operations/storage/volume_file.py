@@ -103,16 +103,20 @@ class TarTarget:
 
 def write(stream: BinaryIO, tar: Iterable[bytes]) -> FileSummary:
     """Write the header, a tar stream and the checksum, and return the size and hash of it all. Raises OSError."""
-    digest, size, last = hashlib.sha256(HEADER), len(HEADER), HEADER
+    digest = hashlib.sha256(HEADER)
+    size = len(HEADER)
+    # The writing lags one chunk behind, so that the last chunk can be written together with the checksum.
+    unwritten = HEADER
     for chunk in tar:
-        stream.write(last)
+        stream.write(unwritten)
         digest.update(chunk)
-        size, last = size + len(chunk), chunk
+        size += len(chunk)
+        unwritten = chunk
 
     checksum = _make_checksum_block(digest.hexdigest())
     digest.update(checksum)
     # A tar that reads from a pipe exits at the end of the archive, so a separate write of the checksum could fail.
-    stream.write(last + checksum)
+    stream.write(unwritten + checksum)
     return FileSummary(size + BLOCK, digest.hexdigest())
 
 
