@@ -29,7 +29,7 @@ def store_keys(cluster: DeclaredCluster, unsurveyed: Collection[str]) -> list[st
     The hosts in `unsurveyed` are not contacted. Return the names of the hosts whose keys are not known.
     """
     scans = scan(cluster, [host for host in cluster.hosts if host.name not in unsurveyed])
-    # A `pinned` key is in the cluster's file already.
+    # A `pinned` key is set by the inventory itself, so it is not stored.
     store(cluster, [result for result in scans if result.state is State.KNOWN and not result.pinned])
 
     unsurveyed_keys = list_stored_keys(cluster, [host for host in cluster.hosts if host.name in unsurveyed])

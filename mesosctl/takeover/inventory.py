@@ -99,8 +99,9 @@ def _format_lines(draft: Draft, unsurveyed_hosts: Sequence[Other]) -> Iterator[L
 
 
 def _format_key(key_path: Place, value: Any, indent: str) -> Iterator[Line]:
-    """Yield the lines of one key. The keys of a section are in the order of the documentation, and unknown ones
-    last.
+    """Yield the lines of one key.
+
+    The keys of a section are in the order of the documentation. Keys that are not documented come last.
     """
     if not isinstance(value, Mapping):
         yield key_path, f"{indent}{format_flow(key_path[-1])}: {format_flow(value)}"
