@@ -1,17 +1,17 @@
 """The components that mesosctl sets up on hosts, and the stages in which it applies them.
 
 A component is a part of the stack, such as ZooKeeper, or a setting of every host, such as the proxy. It is a module
-with a pure function `resources(cluster, host, facts)`. That returns the files, packages and services that the host
-should have, given what the host has reported about itself (`facts`), and contacts no host. A stage is a group of
+with a pure function `resources(cluster, host, facts)`. That function returns the files, packages and services that the
+host should have, given what the host has reported about itself (`facts`), and contacts no host. A stage is a group of
 components that is finished on all hosts before the next stage begins.
 
     from the install guide   proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/
-    further services         ingress/, names/, monitoring/
+    further services         ingress/ (the load balancer), names/ (DNS names of apps), monitoring/
     further host settings    firewall/, network/, packages/, system/
     protection of data       safety_checks/, record/, identity.py, earlier_releases/
 
 `component.py`, `components.py`, `ports.py`, `status.py` and `sections/` describe the components. `optional_roles.py`
-leaves out those that a host cannot run, and `common/` has their shared helpers.
+leaves out the components that a host cannot run, and `common/` has their shared helpers.
 """
 
 from __future__ import annotations
@@ -30,7 +30,10 @@ if TYPE_CHECKING:
 
 
 class ComponentModule(Protocol):
-    """The interface of a component's module. A component that runs as a service also has a `Component`."""
+    """The interface of a component's module.
+
+    A component that runs as a service is also described by a `Component` (see `component.py`).
+    """
 
     TITLE: str
 
@@ -38,12 +41,12 @@ class ComponentModule(Protocol):
 
 
 class Effect(Enum):
-    """What a run does to a component. Each effect has its own safety checks."""
+    """What a command does to a component. Each effect has its own safety checks."""
 
     INSTALL = auto()
-    """The run brings the component to the state that the inventory declares."""
+    """The command brings the component to the state that the inventory declares."""
     START = auto()
-    """The run starts or restarts the component with the files that the host already has."""
+    """The command starts or restarts the component with the files that the host already has."""
     REMOVE = auto()
 
 
@@ -129,7 +132,10 @@ MODULES = {
     "zookeeper_package": "zookeeper.package",
     "zookeeper_service": "zookeeper.service",
 }
-"""The module of each component whose module has another name. Ansible playbooks use the components' names."""
+"""The module of each component, relative to this package, unless it is named like the component.
+
+The components' names cannot follow their modules, because Ansible playbooks use those names.
+"""
 
 
 @functools.cache

@@ -1,12 +1,15 @@
 """`Component`, which describes a service that mesosctl manages, such as ZooKeeper, to all commands.
 
-Commands such as `status`, `logs` and `reset` loop over `mesosctl.tasks.components.COMPONENTS`, and have no code for any
-particular service. To add one, write a module with a `Component`, its templates, and its checks for `mesosctl verify`.
-`tests/unit/components/test_components.py` reports what is still missing.
+Commands such as `status`, `logs` and `reset` (which uninstalls a cluster) loop over
+`mesosctl.tasks.components.COMPONENTS`, and have no code for any particular service. To add a service, write a module
+with a `Component`, its templates, and its checks for `mesosctl verify`. `tests/unit/components/test_components.py`
+reports what is still missing.
 
 A component's ports are in `mesosctl.tasks.ports` and its inventory keys in `mesosctl.tasks.sections`, so that an
-inventory can be validated without importing any component. If it runs a program of mesosctl's own ("bundled") runtime,
-that is declared in `common/runtime_programs.py`.
+inventory can be validated without importing any component. The programs of the "bundled runtime", mesosctl's own Mesos
+and Marathon, are declared in `common/runtime_programs.py`.
+
+`Facts` are what a host has reported about itself. A `Resource` is one desired state on a host, such as a file.
 """
 
 from __future__ import annotations
@@ -37,9 +40,9 @@ class Folders:
 
 @frozen(kw_only=True)
 class Entries:
-    """Shell patterns for what a service writes into its folders, as in `Directory.entries`.
+    """Shell patterns for the files and subfolders that a service creates in its `Folders`.
 
-    Nothing else in those folders is ever deleted.
+    Nothing else in those folders is ever deleted. The patterns are used as `Directory.entries`.
     """
 
     data: tuple[str, ...] = ()
@@ -79,19 +82,22 @@ class Component:
     probe: Probe
     """How `status` and `doctor` query the service and judge its health."""
     open_to_all: Callable[[Cluster, Host], str] = lambda cluster, host: ""
-    """What anyone who can connect to its first port may do without a password, such as "run commands as root".
+    """What anyone who can connect to the service's client port may do without a password.
 
-    The text is empty if nothing can be changed without a password.
+    An example is "run commands as root". The text is empty if nothing can be changed without a password.
     """
     refusals: Callable[[Cluster, Host, Facts], Iterable[Problem]] = lambda cluster, host, facts: ()
     """The reasons why a host cannot provide what the component needs. This is called for every host."""
     removed_by: tuple[str, ...]
-    """The names in `STAGES` of the modules that remove the service from a host which has lost the role.
+    """The modules that remove the service from a host which has lost the role, by their names in `tasks.STAGES`.
 
-    Ansible needs these, because it no longer applies the component's own Ansible role to that host.
+    Ansible needs these names, because it no longer applies the component's own Ansible role to that host.
     """
     rollback_loss: Callable[[Cluster], str] = lambda cluster: ""
-    """What users lose by rolling back to a release without this component, or "" if every release has it."""
+    """What users lose by rolling back to a release of mesosctl that lacks this component.
+
+    The text is empty if every release has the component.
+    """
     leftovers: Callable[[Cluster, Host, Facts], list[Resource]] = _no_leftovers
     """The files that earlier settings may have left on a host. `reset` removes them as well."""
     before_reset: Callable[[Facts], list[Resource]] = lambda facts: []

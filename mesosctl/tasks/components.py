@@ -38,7 +38,8 @@ def list_components(host: Host) -> tuple[Component, ...]:
 def list_removal_modules(host: Host) -> list[str]:
     """Return the names of the modules that remove the components which a host does not have.
 
-    A module that also belongs to one of the host's own components is left out, because it was applied with that one.
+    A module that also belongs to one of the host's own components is left out, because it has already been applied as a
+    part of that component.
     """
     by_role = {component.role: component.removed_by for component in COMPONENTS}
     applied = {name for component in list_components(host) for name in component.removed_by}

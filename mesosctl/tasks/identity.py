@@ -1,10 +1,11 @@
 """Writes the file on each host that says which cluster the host belongs to.
 
-This "record" has the cluster's name and id, the addresses of its ZooKeeper servers and masters, and the host's own
-addresses. `safety_checks.identity` reads it, and refuses a host that belongs to another cluster.
+This "record" has the cluster's name and id, the addresses of its "servers" (the hosts that run ZooKeeper or a master),
+and the host's own addresses. `safety_checks.identity` reads it, and refuses a host that belongs to another cluster.
+`Facts` are what a host has reported about itself, including its current record.
 
-The file is deliberately not in the host's manifest of managed files. So the `reset` of an earlier release, which does
-not know the file, deletes it together with mesosctl's state folder.
+The file is deliberately not in the host's manifest of managed files. An earlier release of mesosctl does not know the
+file, but its `mesosctl reset` still deletes it, together with mesosctl's state folder.
 """
 
 from __future__ import annotations
@@ -25,13 +26,13 @@ TITLE = "Identity"
 PATH = f"{STATE_DIR}/cluster"
 RESOURCE = "record of the cluster"
 SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER})
-"""The roles of the hosts that define a cluster: hosts that share such a server are one cluster."""
+"""The roles of the hosts that define a cluster. Two hosts belong to the same cluster if they use a common server."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return a command that writes the host's record, or nothing if the facts show that it is up to date.
+    """Return a command that writes the host's record, or nothing if the facts show that the record is up to date.
 
-    Checking it again on the host would cost an extra process in every run.
+    Returning the command in any case would cost an extra process on the host in every run, just for its check.
     """
     record = record_of(cluster, host, facts)
     if record == facts.identity.record:
@@ -52,6 +53,7 @@ def _format_lines(record: ClusterRecord) -> Iterator[str]:
         yield f"zookeeper_ids {' '.join(f'{number}={address}' for number, address in record.zookeeper.servers)}"
     if record.zookeeper.retired:
         yield f"retired_ids {' '.join(map(str, record.zookeeper.retired))}"
+    # The edition is the version of the inventory's defaults that the cluster uses.
     if record.edition > 1:
         yield f"edition {record.edition}"
 
@@ -64,12 +66,15 @@ def make_reset_resource() -> Resource:
 def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     """Return the record that a host should have.
 
-    It keeps the host's former addresses, because hosts that missed the change still know it by those.
+    The record keeps the host's former addresses, because other hosts that missed a change of address still use them.
     """
+    # `host.entry` is the name or address under which the inventory lists the host.
     addresses = tuple(sorted({host.address, host.entry, *own_addresses(facts)}))
+    # Only servers store which ids the ZooKeeper servers have been given.
     zookeeper_ids = cluster.origins.learned.zookeeper if host.roles & SERVERS else ZooKeeperIds()
 
-    # A new cluster id is final only once a server has stored it. Until then, the host keeps the id that it has.
+    # `cluster.record` is another record, which the servers keep about the whole cluster. Its id is final only once a
+    # server has stored it, so that it has a revision. Until then, the host keeps the id that it has.
     own_id = facts.identity.record.id if facts.identity.record else ""
     cluster_id = cluster.record.id if cluster.record and cluster.record.revision else own_id
     return ClusterRecord(

@@ -1,8 +1,11 @@
 """Removes from each host the optional roles that its operating system cannot run.
 
-A role is optional if the host has it only by default, like the DNS names of an agent, or if the inventory lists it in
-`optional_roles`. Any other role that a host cannot run is refused by a safety check. This is one step of
-`resolve_cluster`, and it decides from the facts that the hosts have reported about themselves.
+A role is optional if the inventory lists it in `optional_roles`, or if the host has it only by default. For example,
+agents get the role `names`, which serves the DNS names of apps. All optional roles need HAProxy. Any other role that a
+host cannot run is refused by a safety check.
+
+This is one step of `resolve_cluster`. It decides from the "facts" that the hosts have reported about themselves. Such
+results are kept between runs, as the cluster's "learned" values.
 """
 
 from __future__ import annotations
@@ -30,6 +33,7 @@ def drop_unsupported_roles(cluster: Cluster, facts: Mapping[str, Facts]) -> Clus
         if host.name in facts:
             unsupported += _find_unsupported_roles(cluster, host, facts[host.name])
         else:
+            # `host.entry` is the host's address as the inventory lists it.
             unsupported += [earlier for earlier in known.unsupported if earlier.address == host.entry]
 
     return learned.apply_to(cluster, replace(known, unsupported=tuple(unsupported)))

@@ -1,6 +1,7 @@
 """Lists the network ports of a cluster: those on which each host listens, and which hosts connect to them.
 
-Firewall rules, connectivity checks and the inventory's check for clashing ports are derived from these lists.
+Firewall rules, connectivity checks and the inventory's check for clashing ports are derived from these lists. The role
+`ingress` is the cluster's load balancer, and the role `names` serves the DNS names of apps on the agents.
 """
 
 from __future__ import annotations
@@ -85,6 +86,7 @@ def list_role_ports(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
             )
         case Role.MARATHON:
             number = cluster.marathon.client_port
+            # Clients use Marathon's plain port, or else the port in its flag `https_port`.
             key = ("port",) if number == cluster.marathon.port else ("flags", "https_port")
             # Marathons connect to each other, because followers forward requests to the leader.
             callers = _MONITORING | {Role.MARATHON, Role.INGRESS}
@@ -146,7 +148,8 @@ def _list_zookeeper_ports(cluster: DeclaredCluster) -> Iterator[Port]:
 def port_advice(service: str, key: str) -> str:
     """Return advice for the case that another program uses a service's port. `key` is the port's inventory key.
 
-    For the ingress, it also suggests removing the role, which is optional and which `mesosctl init` adds by default.
+    For the ingress, the advice also suggests removing the role. `mesosctl init` adds that role by default, but a
+    cluster works without it.
     """
     if service == _INGRESS:
         return f"stop that program, change {key}, or remove the role ingress from this host"
@@ -201,7 +204,8 @@ def list_outgoing_connections(cluster: Cluster, host: Host) -> Iterator[tuple[Ho
 def _list_ports_called_by(cluster: Cluster, roles: frozenset[Role]) -> tuple[tuple[Host, Port], ...]:
     """Return (host, port) for each port in the cluster that hosts with these roles connect to.
 
-    The result is cached for each set of roles. For agents it is short, however many agents there are.
+    The result is cached for each set of roles. Agents do not connect to each other, so the result for an agent stays
+    short in a large cluster.
     """
     return tuple(
         (host, port) for host in cluster.hosts for port in list_incoming_ports(cluster, host) if port.callers & roles

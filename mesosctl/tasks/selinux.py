@@ -4,11 +4,13 @@ This is the chapter "Selinux" of the install guide. It never reboots a host, and
 setenforce(8) changes only the running mode, and cannot disable SELinux. The configuration file takes effect at the next
 boot. From RHEL 9 on, only the kernel argument `selinux=0` disables SELinux (see selinux(8)).
 
-If the inventory sets no mode, the default only serves to keep SELinux out of the way, so a disabled SELinux stays
-disabled.
+If the inventory sets no mode, the default is `permissive`. That default only serves to stop SELinux from blocking the
+services, so it does not turn on a disabled SELinux.
 
 Files that are written while SELinux is disabled have no label, and in enforcing mode programs may not read them. If
 such a host booted directly into enforcing mode, nobody could log in. So it first boots into permissive mode.
+
+`facts.selinux` is the host's running mode, and `facts.selinux_config` is the mode in its configuration file.
 """
 
 from __future__ import annotations
@@ -63,9 +65,10 @@ def is_left_alone(cluster: Cluster, facts: Facts) -> bool:
 
 
 def leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the line of the configuration file for `reset` to restore, if `resources` no longer includes it.
+    """Return the `SELINUX=` line for `mesosctl reset` to undo, if `resources` no longer includes that line.
 
-    An earlier run may have changed that line.
+    `reset` uninstalls a cluster by undoing resources, and an earlier run may have changed this line. Undoing it
+    restores the original value that was saved on the host at that time.
     """
     is_still_set = any(isinstance(item, SettingLine) for item in resources(cluster, host, facts))
     if is_still_set or not facts.selinux_config:
@@ -88,7 +91,8 @@ def _set_running_mode(mode: SelinuxMode) -> Command:
         refuse = f"echo {sh(f'files have no label: {LABEL_ALL}, then reboot')}; false"
         apply = f"case $(stat -c %C {CONFIG}) in *:unlabeled_t*) {refuse} ;; *) {apply} ;; esac"
 
-    # Resources are undone in reverse order, so by then the file has the host's original mode again.
+    # `revert` sets the mode of the configuration file. Resources are undone in reverse order, so when `revert` runs,
+    # that file has the host's original mode again.
     configured_mode = f"$(sed -n 's/^SELINUX=//p' {CONFIG})"
     return Command(
         name=f"SELinux {mode.value} now",

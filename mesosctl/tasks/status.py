@@ -1,8 +1,11 @@
 """The types through which each component, such as ZooKeeper, takes part in `mesosctl status` and `doctor`.
 
-A component provides a `Probe`. The probe's shell commands run on each host, and their output is parsed into a
-`Standing`, which is what the service on that host says about itself. From the standings of all hosts, the probe then
-derives the component's `Health` in the whole cluster. That is shown as a `Description`, one line of the summary.
+A component provides a `Probe`, whose functions lead through these steps:
+
+1. Shell commands run on each host that has the component.
+2. Their output is parsed into a `Standing`, which is what the service on that host says about itself.
+3. The standings of all hosts are combined into the component's `Health` in the whole cluster.
+4. The health is shown as a `Description`, which is one line of the summary.
 """
 
 from __future__ import annotations
@@ -59,7 +62,7 @@ class Standing(Protocol):
 
 
 class Health(Protocol):
-    """The health of a component in the whole cluster. It must be a dataclass, whose fields are its JSON."""
+    """The health of a component in the whole cluster. It must be a dataclass, whose fields make up its JSON form."""
 
     __dataclass_fields__: ClassVar[dict[str, Any]]
 
@@ -75,6 +78,7 @@ class Description:
     """A line of the summary that `status` prints."""
 
     verdict: str
+    """The state in a word or two, such as `healthy` or `no leader`."""
     details: Sequence[str] = ()
     level: str = "good"
     """`good`, `warning` or `bad`."""
@@ -137,23 +141,35 @@ class Probe:
     """The functions that query a component's status on each host, and judge the answers."""
 
     title: str = ""
-    """The beginning of its line in the summary."""
+    """The beginning of the component's line in the summary."""
     key: str
     """The key of a host's `Standing` in the JSON document of `status`."""
     summary_key: str = ""
     """The key of the component's `Health` in that document, or "" if it has none."""
     ask: Callable[[Cluster, Host], str]
-    """Returns the shell commands to run on a host. They may use `tell` and `metrics` from inspection/status.sh."""
+    """Returns the shell commands to run on a host.
+
+    They may call two shell functions of the script around them (see inspection/status.sh): `tell` prints a value under
+    a key, and `metrics` prints selected metrics of a JSON object.
+    """
     read: Callable[[PrintedValues], Standing]
     """Parses what those commands have printed."""
     judge: Callable[[Cluster, Sequence[HostStatus]], Health | None] = lambda cluster, hosts: None
-    """Returns the component's health in the cluster, or None if some of its hosts are missing from the statuses."""
+    """Returns the component's health in the cluster, or None if some of its hosts have no status in the sequence."""
     is_symptom: Callable[[Any, Mapping[str, Health | None]], bool] = lambda health, healths: False
-    """Whether a bad `Health` is only a result of another component's, in which case `doctor` does not report it."""
+    """Whether a bad `Health` only results from another component's bad health. `doctor` does not report it then.
+
+    The arguments are this component's health, and the health of all components.
+    """
     is_at_fault: Callable[[Any], bool] = lambda standing: True
-    """Whether a host with this `Standing` contributes to a bad `Health`. All members of a quorum do."""
+    """Whether a host with this `Standing` contributes to a bad `Health`.
+
+    By default every host does, which is right for the members of a quorum.
+    """
     fix: Callable[[Any], str] = lambda health: ""
-    """What `doctor` advises for a bad `Health`. With "", it advises reading the log and restarting the service."""
+    """What `doctor` advises for a bad `Health`. If this is "", it advises reading the log and restarting the
+    service.
+    """
     problems: Callable[[Any], Iterable[Problem]] = lambda standing: ()
     """The problems that a `Standing` shows in a running service. The caller fills in the host."""
     document: Callable[[Any], Any] = asdict
@@ -204,7 +220,8 @@ def describe_leaderless(missing: tuple[str, ...], unasked: frozenset[str]) -> De
 def describe_followers(followers: int, others: int, word: str) -> str:
     """Return how many of a leader's peers work, such as `2 followers` or `1 of 2 followers`.
 
-    `others` is the number of peers, and `word` is what they are called. Without any, return `no redundancy`.
+    `others` is the number of peers, `followers` the number of those that work, and `word` is what they are called. If
+    the leader has no peers, return `no redundancy`.
     """
     if not others:
         return "no redundancy"

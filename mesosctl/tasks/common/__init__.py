@@ -1,8 +1,11 @@
 """Helpers that several components (the modules that compute a host's files and services) share.
 
 Nothing in this folder imports a component. This module has the small helpers: for users, for host names and for
-ZooKeeper's URL. A host's "entry" is the name or address under which the inventory lists it, which may work only from
-the machine that runs mesosctl.
+ZooKeeper's URL.
+
+A host's `entry` is the name or address under which the inventory lists it, which may work only from the machine that
+runs mesosctl. Its `address` is what the other hosts connect to. Its `place` says how that address was found, and is
+None if the address is the entry itself.
 """
 
 from __future__ import annotations
@@ -50,8 +53,8 @@ def configuration_directory(cluster: Cluster) -> str:
 def agent_hostname(cluster: DeclaredCluster, host: Host) -> str:
     """Return the name under which a host's agent registers with the master.
 
-    Unless a flag sets it, it must be a name that the other hosts can resolve. That is the host's name in the inventory
-    if mesosctl writes the names into /etc/hosts.
+    Unless the flag `hostname` sets the name, it must be one that the other hosts can resolve. If mesosctl writes the
+    hosts' names into /etc/hosts (`hosts_file`), that is the host's name in the inventory.
     """
     if hostname_flag := cluster.agent(host).flags.get("hostname"):
         return hostname_flag
@@ -68,7 +71,7 @@ def is_in_dns(host: Host) -> bool:
 def is_named_after_foreign_address(host: Host) -> bool:
     """Return whether a host's name is a public or loopback address that is used only for SSH.
 
-    The machine that runs mesosctl reaches the host there, but the other hosts do not.
+    The machine that runs mesosctl reaches the host at that address, but the other hosts do not.
     """
     if not host.place or is_in_dns(host) or host.name == host.address:
         return False
@@ -90,7 +93,7 @@ def zookeeper_url(cluster: Cluster, path: str, *, login: bool = True) -> str:
 def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
     """Return the ZooKeeper credentials that own the data of Mesos and Marathon, each as `user:password`.
 
-    The first one is currently in use.
+    The first one is currently in use. There are others only while the password is being replaced.
     """
     zookeeper = cluster.zookeeper
     logins = (zookeeper.credentials, *zookeeper.other_logins) if zookeeper.credentials else ()
@@ -100,6 +103,7 @@ def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
 def has_made_login(cluster: Cluster) -> bool:
     """Return whether the ZooKeeper credentials are those that mesosctl generated for a secured cluster."""
     login = cluster.zookeeper.credentials
+    # The vault holds the generated certificates and passwords.
     return bool(login and cluster.vault and login.password.value == cluster.vault.zookeeper)
 
 

@@ -1,8 +1,10 @@
 """Saves a host's files before an upgrade changes them, so that a rollback can restore them.
 
 A program refuses the flags and units of a later version, so programs and configuration must be restored together. An
-upgrade therefore copies each file to /var/lib/mesosctl/former before it first changes it. The functions here return
-`Command` resources, which run the shell functions of `former_version.sh` on the host.
+upgrade therefore copies each file to /var/lib/mesosctl/former before it first changes it.
+
+A `Resource` is one desired state on a host, such as a file. Its `notify` lists the services that restart if it changes.
+The functions here return `Command` resources, which run the shell functions of `former_version.sh` on the host.
 """
 
 from __future__ import annotations
@@ -29,7 +31,8 @@ def kept_copy(path: str) -> str:
 def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Mapping[str, str]) -> Command:
     """Return the command that saves the files which these resources would change, unless they are saved already.
 
-    It also records the current versions of `packages`, and for each file the services that it notifies.
+    It also records the services that each file notifies, and `packages`, which has the current version of each package
+    that will change.
     """
     services_by_path: dict[str, str] = {}
     for resource in resources:
@@ -47,13 +50,14 @@ def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Map
 
 def _replaces(item: Archive, facts: Facts) -> bool:
     """Return whether an archive would replace a different one that is unpacked at the same path."""
+    # `facts.releases` has the path and the checksum of each archive that is unpacked on the host.
     return any(path == item.path and sha256 != item.sha256 for path, sha256 in facts.releases)
 
 
 def make_restore_commands(services: Sequence[str]) -> list[Command]:
-    """Return the commands that restore the saved files: one for each service, and one for the shared files.
+    """Return the commands that restore the saved files: one for each service, and one for the files of no service.
 
-    A service is notified, and so restarts, if any of its files is restored.
+    A service restarts if any of its files is restored.
     """
     script = _load_script()
 
@@ -68,7 +72,7 @@ def make_restore_commands(services: Sequence[str]) -> list[Command]:
 def make_discard_command() -> Command:
     """Return the command that deletes the saved files.
 
-    It deletes their list first. If it is then interrupted, the remaining files no longer count as saved.
+    It deletes the list of saved files first. If it is then interrupted, the remaining files no longer count as saved.
     """
     return Command(
         name="removal of the files kept for a rollback",

@@ -17,19 +17,20 @@ from mesosctl.templates.filters import sh
 TLS_CLIENT = "SSL_CERT_FILE=/dev/null openssl s_client -quiet -connect"
 """A command that opens a TLS connection to the endpoint that follows it.
 
-It verifies no certificate. Without the empty SSL_CERT_FILE, it would still spend most of its time loading the system's
-CAs.
+It verifies no certificate. Without the empty SSL_CERT_FILE, openssl would nevertheless load the system's CAs, which
+takes most of its time.
 """
 
 
 def make_request_command(
     address: str, port: str, path: str, *, tls: bool = False, credential: str = "", body: str = ""
 ) -> str:
-    """Return a sh command that sends a GET request, and prints the response with its headers.
+    """Return a sh command that sends a GET or POST request, and prints the response with its headers.
 
     `credential` is bash code that sets `$head` to a header line, such as the result of `make_basic_auth_command`. The
     header's content then appears on no command line. `body` is JSON on one line, and makes the request a POST.
     """
+    # printf puts the shell's `$head` in place of the `%s` among the headers.
     head, value = ("%s", ' "$head"') if credential else ("", "")
     request = f"printf 'GET {path} HTTP/1.0\\r\\n{head}\\r\\n'{value}"
     if body:

@@ -1,11 +1,11 @@
 """Formats the names and addresses that hosts must reach without the HTTP proxy, in the syntax of each tool.
 
-They come from the inventory's `proxy.no_proxy`, which has hosts, domains and networks, and from the cluster's own
-hosts.
+They come from the inventory's `proxy.no_proxy`, which has hosts, domains and networks, and from the cluster's own hosts
+("nodes"). `cluster.names.network` is the network of the apps' virtual IPs.
 
 The tools differ, as measured with curl 7.88, wget 1.21, Python 3.11 and Java 17. In curl, wget and Go, a name also
 matches its subdomains, but older tools need a leading dot for that. Only curl, requests and Go understand networks, so
-the hosts' own addresses are listed for the sake of all others. Java supports `*` at either end, and no networks.
+the nodes' addresses are listed one by one for all other tools. Java supports `*` at either end, and no networks.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ _MOST_WILDCARDS = 16
 ZONES = ("mesos", "l4lb.thisdcos.directory")
 """The DNS zones of apps and their virtual IPs.
 
-They are listed even if `names` is off, so that enabling it later does not restart the agents.
+They are listed even if the cluster has no service discovery, so that enabling it later does not restart the agents.
 """
 METADATA = ("169.254.169.254", "fd00:ec2::254", "100.100.100.200", "metadata.google.internal")
 """The addresses of the clouds' metadata services.
 
-Through a proxy, an instance would get the proxy's identity instead of its own, or nothing.
+Through a proxy, a virtual machine would get the proxy's identity instead of its own, or nothing.
 """
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
@@ -72,7 +72,7 @@ def list_declared(cluster: Cluster) -> tuple[str, ...]:
 
 @once_per_cluster
 def nodes_for_docker(cluster: Cluster) -> tuple[str, ...]:
-    """Return the names and addresses of the cluster's hosts that Docker needs in addition to `list_declared`."""
+    """Return the names and addresses of the nodes, except those that `list_declared` covers by name or by network."""
     return tuple(
         name
         for name in list_exact_hosts(cluster)
@@ -89,8 +89,9 @@ def format_for_docker(cluster: Cluster) -> str:
 def list_for_apt(cluster: Cluster, sources: Iterable[str]) -> tuple[str, ...]:
     """Return the servers that apt should reach directly.
 
-    apt cannot match domains, so each server in one of the `no_proxy` domains is listed by name. The candidates are
-    those in the host's package `sources`, and those of the inventory's repositories, which the same run may add.
+    apt cannot match domains, so each server in one of the `no_proxy` domains is listed by name. The candidates are the
+    servers of the host's current package `sources`, and those of the inventory's repositories, which mesosctl may be
+    about to add.
     """
     servers = {*sources, *_list_repository_servers(cluster)}
     covered = sorted(server for server in servers if _is_in_a_domain(cluster, server))
@@ -169,9 +170,9 @@ def _is_in_a_network(cluster: Cluster, target: str) -> bool:
 
 
 def _to_wildcards(network: Network) -> list[str]:
-    """Return an IPv4 network as patterns such as `10.1.*`. A prefix that ends within a byte needs several.
+    """Return an IPv4 network as patterns such as `10.1.*`. A prefix that ends within a byte needs several patterns.
 
-    Return nothing for IPv6, or if more than `_MOST_WILDCARDS` patterns would be needed.
+    Return nothing for IPv6, or if more than `_MAX_WILDCARDS` patterns would be needed.
     """
     if network.version == 6:
         return []

@@ -1,8 +1,11 @@
 """Declares the five services that run programs of the bundled runtime, mesosctl's own Mesos and Marathon.
 
-Each is the `Component.program` of one component. They are declared here, and not next to their components, to avoid an
-import cycle. Components import code that needs the whole list: the code that builds a release of the runtime, and the
-code that lists the credentials which Marathon accepts.
+Besides master, agent and Marathon, these are the ingress (a load balancer) and `names` (DNS names for apps). A
+"release" is one version of the runtime, as it is installed on a host.
+
+Each program is the `Component.program` of one component. They are declared here, and not next to their components, to
+avoid an import cycle. Two pieces of code need the whole list, and components import both: the code that builds a
+release, and the code that lists the credentials which Marathon accepts.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ class ProgramLogin:
     """The account with which a program calls Marathon in a secured cluster. Its password is derived from its name."""
 
     kind: LoginKind
+    """The kind of account, which decides what the program may do."""
     name: str
     per_host: bool = False
     """Whether each host has its own account, which is named `name` followed by the host's name."""

@@ -25,7 +25,7 @@ _SHOWN_CHARACTERS = 80
 def parse_items(word: str) -> tuple[SetAside, ...]:
     """Return the items in a server's response, which `local_http.pack_output` has packed into one word.
 
-    A server of an earlier release reports none.
+    A server of an earlier release of mesosctl reports no items.
     """
     try:
         return msgspec.convert(unpack_json_object(word), SetAsideItems).set_aside
