@@ -25,7 +25,8 @@ def find_open_ports(cluster: Cluster) -> dict[str, list[Port]]:
     for component in COMPONENTS:
         for host in cluster.with_role(component.role):
             if possible_action := component.open_to_all(cluster, host):
-                ports.setdefault(possible_action, []).append(list_role_ports(cluster, component.role)[0])
+                client_port = list_role_ports(cluster, component.role)[0]
+                ports.setdefault(possible_action, []).append(client_port)
                 break
     return ports
 
@@ -41,6 +42,6 @@ def list_removal_modules(host: Host) -> list[str]:
     A module that also belongs to one of the host's own components is left out, because it has already been applied as a
     part of that component.
     """
-    by_role = {component.role: component.removed_by for component in COMPONENTS}
-    applied = {name for component in list_components(host) for name in component.removed_by}
-    return list(dict.fromkeys(name for role in Role for name in by_role[role] if name not in applied))
+    modules_by_role = {component.role: component.removed_by for component in COMPONENTS}
+    already_applied = {name for component in list_components(host) for name in component.removed_by}
+    return list(dict.fromkeys(name for role in Role for name in modules_by_role[role] if name not in already_applied))

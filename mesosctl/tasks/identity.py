@@ -39,7 +39,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return []
 
     print_record = f"printf '%s\\n' {' '.join(map(sh, _format_lines(record)))}"
-    check, apply = f'[ "$(cat {PATH})" = "$({print_record})" ]', f"{print_record} >{PATH}.new && mv {PATH}.new {PATH}"
+    check = f'[ "$(cat {PATH})" = "$({print_record})" ]'
+    apply = f"{print_record} >{PATH}.new && mv {PATH}.new {PATH}"
     return [Command(name=RESOURCE, check=check, apply=apply)]
 
 

@@ -27,16 +27,16 @@ def drop_unsupported_roles(cluster: Cluster, facts: Mapping[str, Facts]) -> Clus
 
     For a host without facts, the result of the last run that reached it is kept.
     """
-    known = cluster.origins.learned
+    previously_learned = cluster.origins.learned
     unsupported: list[Unsupported] = []
     for host in cluster.hosts:
         if host.name in facts:
             unsupported += _find_unsupported_roles(cluster, host, facts[host.name])
         else:
             # `host.entry` is the host's address as the inventory lists it.
-            unsupported += [earlier for earlier in known.unsupported if earlier.address == host.entry]
+            unsupported += [earlier for earlier in previously_learned.unsupported if earlier.address == host.entry]
 
-    return learned.apply_to(cluster, replace(known, unsupported=tuple(unsupported)))
+    return learned.apply_to(cluster, replace(previously_learned, unsupported=tuple(unsupported)))
 
 
 def _find_unsupported_roles(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Unsupported]:
@@ -50,8 +50,10 @@ def _explain_lack_of_support(cluster: Cluster, role: Role, facts: Facts) -> str:
     if not can_run_haproxy(facts):
         return _OLD_SYSTEM
 
-    # Once the DNS names run on a host, tasks may depend on them. A conflict that appears later is refused instead.
-    is_new_default = names.SERVICE not in facts.enabled and cluster.names.network == Names().network
-    if role is Role.NAMES and is_new_default:
+    # A conflict of networks drops the role `names` only where its service is not set up yet and has the default
+    # network. Once the service runs, tasks may depend on it, so a later conflict is refused by a safety check instead.
+    has_default_network = cluster.names.network == Names().network
+    may_drop_names = names.SERVICE not in facts.enabled and has_default_network
+    if role is Role.NAMES and may_drop_names:
         return names.describe_network_conflict(cluster, facts)
     return ""

@@ -90,7 +90,9 @@ def list_role_ports(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
             key = ("port",) if number == cluster.marathon.port else ("flags", "https_port")
             # Marathons connect to each other, because followers forward requests to the leader.
             callers = _MONITORING | {Role.MARATHON, Role.INGRESS}
-            callers |= {Role.AGENT} if cluster.with_role(Role.NAMES) else set()
+            if cluster.with_role(Role.NAMES):
+                # The names service on the agents follows Marathon's apps.
+                callers |= {Role.AGENT}
             return (
                 Port(number, "Marathon", path=("marathon", *key), program="marathon", callers=callers, for_users=True),
             )
@@ -116,9 +118,11 @@ def _list_monitoring_ports(cluster: DeclaredCluster) -> Iterator[Port]:
     if not settings.alerts.has_receivers:
         return
 
-    path, program = ("monitoring", "alerts"), "mesos-alertmanager"
-    # Alertmanagers talk to each other only over TLS.
-    peers = _MONITORING if cluster.hardening.protect_monitoring and cluster.secure else frozenset()
+    path = ("monitoring", "alerts")
+    program = "mesos-alertmanager"
+    # Alertmanagers talk to each other only if monitoring uses TLS.
+    has_tls = cluster.hardening.protect_monitoring and cluster.secure
+    peers = _MONITORING if has_tls else frozenset()
     yield Port(settings.alerts.port, "Alertmanager", path=(*path, "port"), program=program, callers=peers)
     if peers and len(cluster.with_role(Role.MONITORING)) > 1:
         yield Port(
@@ -177,16 +181,21 @@ def list_task_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
     """Yield the ranges of ports that a host's agent offers to tasks. Marathon's health checks connect to them."""
     if not host.has(Role.AGENT):
         return
+
     resources = cluster.agent(host).resources
+    # A reserved resource has a name such as `ports(role)`.
     offered = [value for name, value in resources.items() if name.partition("(")[0] == "ports"] or [TASK_PORTS]
-    path, callers = ("mesos", "agent", "resources", "ports"), frozenset({Role.MARATHON, Role.INGRESS})
+    path = ("mesos", "agent", "resources", "ports")
+    callers = frozenset({Role.MARATHON, Role.INGRESS})
     for first, last in re.findall(r"(\d+) *- *(\d+)", " ".join(offered)):
         yield Port(int(first), "the tasks", path=path, program="", callers=callers, for_users=True, last=int(last))
 
 
 def list_service_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
     """Yield the ranges of service ports at which a host's ingress serves apps."""
-    for first, last in cluster.settings(Ingress).ranges if host.has(Role.INGRESS) else ():
+    if not host.has(Role.INGRESS):
+        return
+    for first, last in cluster.settings(Ingress).ranges:
         yield Port(first, "the service ports", ("ingress", "service_ports"), _INGRESS, for_users=True, last=last)
 
 

@@ -75,7 +75,8 @@ def is_named_after_foreign_address(host: Host) -> bool:
     """
     if not host.place or is_in_dns(host) or host.name == host.address:
         return False
-    ssh_addresses = (host.entry, (host.ssh.address or "").rpartition(":")[0])
+    ssh_address_without_port = (host.ssh.address or "").rpartition(":")[0]
+    ssh_addresses = (host.entry, ssh_address_without_port)
     return is_loopback(host.name) or (is_address(host.name) and host.name in ssh_addresses)
 
 
@@ -85,9 +86,11 @@ def zookeeper_url(cluster: Cluster, path: str, *, login: bool = True) -> str:
     servers = ",".join(
         endpoint(host.address, cluster.zookeeper.client_port) for host in cluster.with_role(Role.ZOOKEEPER)
     )
-    return (
-        f"zk://{_format_user_info(cluster.zookeeper.credentials if login else None)}{servers}{path}" if servers else ""
-    )
+    if not servers:
+        return ""
+
+    user_info = _format_user_info(cluster.zookeeper.credentials if login else None)
+    return f"zk://{user_info}{servers}{path}"
 
 
 def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:

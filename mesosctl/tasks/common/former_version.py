@@ -38,20 +38,22 @@ def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Map
     for resource in resources:
         if not isinstance(resource, File | FileReverted | Link | Block | SettingLine | Archive):
             continue
-        if not isinstance(resource, Archive) or _replaces(resource, facts):
-            services = [name for name in resource.notify if name != "apt-lists"]
-            services_by_path.setdefault(resource.path, ",".join(services) or SHARED)
+        if isinstance(resource, Archive) and not _replaces(resource, facts):
+            continue
+        # `apt-lists` is no service. It asks for a refresh of the package lists.
+        services = [name for name in resource.notify if name != "apt-lists"]
+        services_by_path.setdefault(resource.path, ",".join(services) or SHARED)
 
-    words = " ".join(f"{path}:{services}" for path, services in services_by_path.items())
+    paths_with_services = " ".join(f"{path}:{services}" for path, services in services_by_path.items())
     versions = " ".join(f"{name}={version}" for name, version in packages.items())
-    head = f"wanted={sh(words)} versions={sh(versions)}\n{_load_script()}"
-    return Command(name="backup of the current version", check=f"{head}former_complete", apply=f"{head}former_keep")
+    script = f"wanted={sh(paths_with_services)} versions={sh(versions)}\n{_load_script()}"
+    return Command(name="backup of the current version", check=f"{script}former_complete", apply=f"{script}former_keep")
 
 
-def _replaces(item: Archive, facts: Facts) -> bool:
+def _replaces(archive: Archive, facts: Facts) -> bool:
     """Return whether an archive would replace a different one that is unpacked at the same path."""
     # `facts.releases` has the path and the checksum of each archive that is unpacked on the host.
-    return any(path == item.path and sha256 != item.sha256 for path, sha256 in facts.releases)
+    return any(path == archive.path and sha256 != archive.sha256 for path, sha256 in facts.releases)
 
 
 def make_restore_commands(services: Sequence[str]) -> list[Command]:
@@ -62,7 +64,8 @@ def make_restore_commands(services: Sequence[str]) -> list[Command]:
     script = _load_script()
 
     def command(name: str, service: str, notify: tuple[str, ...]) -> Command:
-        check, apply = f"{script}former_is_back {sh(service)}", f"{script}former_bring_back {sh(service)}"
+        check = f"{script}former_is_back {sh(service)}"
+        apply = f"{script}former_bring_back {sh(service)}"
         return Command(name=name, check=check, apply=apply, notify=notify)
 
     shared = command("previous files of the start scripts", SHARED, ())

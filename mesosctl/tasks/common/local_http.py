@@ -31,11 +31,11 @@ def make_request_command(
     header's content then appears on no command line. `body` is JSON on one line, and makes the request a POST.
     """
     # printf puts the shell's `$head` in place of the `%s` among the headers.
-    head, value = ("%s", ' "$head"') if credential else ("", "")
-    request = f"printf 'GET {path} HTTP/1.0\\r\\n{head}\\r\\n'{value}"
+    headers_format, credential_argument = ("%s", ' "$head"') if credential else ("", "")
+    request = f"printf 'GET {path} HTTP/1.0\\r\\n{headers_format}\\r\\n'{credential_argument}"
     if body:
-        head += rf"Content-Type: application/json\r\nContent-Length: {len(body.encode())}\r\n"
-        request = rf"printf 'POST {path} HTTP/1.0\r\n{head}\r\n%s'{value} {sh(body)}"
+        headers_format += rf"Content-Type: application/json\r\nContent-Length: {len(body.encode())}\r\n"
+        request = rf"printf 'POST {path} HTTP/1.0\r\n{headers_format}\r\n%s'{credential_argument} {sh(body)}"
 
     if tls:
         script = f"{request} | {TLS_CLIENT} {sh(endpoint(address, port))}"
@@ -67,7 +67,8 @@ def unpack_ok_response(word: str) -> object:
     """Return the JSON in a response from `pack_output`, or None if its status is not 200 or it is cut off."""
     try:
         head, _, body = gzip.decompress(base64.b64decode(word)).partition(b"\n\n")
-        return json.loads(body) if head.split()[1:2] == [b"200"] else None
+        is_ok = head.split()[1:2] == [b"200"]  # the status is the second word, as in `HTTP/1.0 200 OK`
+        return json.loads(body) if is_ok else None
     except (OSError, EOFError, ValueError):
         return None
 

@@ -11,6 +11,7 @@ the nodes' addresses are listed one by one for all other tools. Java supports `*
 from __future__ import annotations
 
 import ipaddress
+import math
 from collections.abc import Iterable
 from urllib.parse import urlsplit
 
@@ -133,7 +134,8 @@ def list_warnings(cluster: Cluster) -> list[str]:
 
 def list_limitations(cluster: Cluster) -> list[str]:
     """Return a sentence for each way in which some tools cannot honour valid entries of `no_proxy`."""
-    no_proxy, tools, messages = cluster.proxy.no_proxy, cluster.proxy.tools, []
+    no_proxy, tools = cluster.proxy.no_proxy, cluster.proxy.tools
+    messages: list[str] = []
     if no_proxy.cidrs:
         networks = ", ".join(no_proxy.cidrs)
         messages.append(
@@ -151,9 +153,13 @@ def list_limitations(cluster: Cluster) -> list[str]:
 
 def _list_repository_servers(cluster: Cluster) -> list[str]:
     """Return the host names of the inventory's package repositories for Docker and Mesos."""
-    mesos, repositories = cluster.distribution, [cluster.docker.repository]
-    if isinstance(mesos, MesosPackages):
-        repositories.append((mesos.mirror if isinstance(mesos, Clusterd) else mesos.repository) or "")
+    repositories = [cluster.docker.repository]
+    distribution = cluster.distribution
+    if isinstance(distribution, MesosPackages):
+        mesos_repository = distribution.mirror if isinstance(distribution, Clusterd) else distribution.repository
+        repositories.append(mesos_repository or "")
+
+    # A repository is a URL, or a line for apt that contains one.
     addresses = (word for repository in repositories for word in repository.split() if "://" in word)
     return [urlsplit(address).hostname or "" for address in addresses]
 
@@ -176,12 +182,16 @@ def _to_wildcards(network: Network) -> list[str]:
     """
     if network.version == 6:
         return []
-    # Round the length of the prefix up to whole bytes.
-    byte_prefix = max(8, -(-network.prefixlen // 8) * 8)
-    if 2 ** (byte_prefix - network.prefixlen) > _MOST_WILDCARDS:
+
+    whole_bytes = max(1, math.ceil(network.prefixlen / 8))
+    rounded_prefix = whole_bytes * 8
+    pattern_count = 2 ** (rounded_prefix - network.prefixlen)
+    if pattern_count > _MOST_WILDCARDS:
         return []
-    addresses = (str(part.network_address).split(".") for part in network.subnets(new_prefix=byte_prefix))
-    return [".".join(parts[: byte_prefix // 8]) + (".*" if byte_prefix < 32 else "") for parts in addresses]
+
+    wildcard = ".*" if whole_bytes < 4 else ""
+    addresses = (str(subnet.network_address).split(".") for subnet in network.subnets(new_prefix=rounded_prefix))
+    return [".".join(octets[:whole_bytes]) + wildcard for octets in addresses]
 
 
 def _deduplicate(names: Iterable[str]) -> list[str]:

@@ -59,6 +59,7 @@ INGRESS = RuntimeProgram(
     service="mesos-ingress",
     path="libexec/mesos/mesos-ingress",
     module="mesosctl.runtime.ingress",
+    # Without a host name, `ingress_principal` returns the common prefix of these accounts.
     login=ProgramLogin(kind="ingress", name=vault.ingress_principal(""), per_host=True),
 )
 NAMES = RuntimeProgram(
