@@ -33,6 +33,7 @@ class LogSource:
     """A task whose output can be read: an instance of an app, or one container of a pod."""
 
     task: Instance
+    """The task, described like an instance of its own. `task.task` is the task's id."""
     container: str = ""
     ended: bool = False
     crashed: bool = False
@@ -63,7 +64,7 @@ class LogExcerpt:
 
 
 class FileTail(Protocol):
-    """Reads a task's file piece by piece. `Tail` does so from the agent, and `_ServedTail` through Marathon."""
+    """Reads a task's file piece by piece. `Tail` does so from the agent, and `_MarathonTail` through Marathon."""
 
     def last(self, lines: int) -> list[str]:
         """Return this many complete lines from the end of the file."""
@@ -95,8 +96,8 @@ class TaskLogs:
     def list_sources(self, id: str) -> list[LogSource]:
         """Return the app's current tasks, followed by those that have ended, the newest first. Raises NotFound.
 
-        The task that failed last is marked as `crashed` if that was recent, if the app keeps crashing, or if it has no
-        instances.
+        The task that failed last is marked as `crashed` if its failure was recent, if the app keeps crashing, or if the
+        app has no instances.
         """
         listed = self._marathon.log_sources(id)
         self._is_served = listed is not None and not self._direct
@@ -135,8 +136,8 @@ class TaskLogs:
     def read_excerpt(self, id: str, instance: Instance) -> LogExcerpt:
         """Return the last lines of an instance's stdout and stderr, or the error that prevents reading them.
 
-        Both are read because programs differ in where they write a fatal error. If the instance is not found, the task
-        that crashed last is used.
+        Both streams are read, because programs differ in where they write a fatal error. If the instance is not found,
+        the task that crashed last is used.
         """
         try:
             sources = self.list_sources(id)
@@ -177,9 +178,9 @@ class _ServedTail:
         self._read: Callable[..., LogPart] = lambda **position: marathon.log_part(id, task.task, name, **position)
         self._at_agent = at_agent
         self._agent: Tail | None = None
+        """The reader on the agent, once Marathon has refused."""
         self._offset: int | None = None
         self._rest = ""
-        """The unfinished last line of what has been read."""
 
     def last(self, lines: int) -> list[str]:
         try:
@@ -224,8 +225,9 @@ class _ServedTail:
         return lines
 
     def _fall_back_to_agent(self, refusal: MarathonError, read: Callable[[Tail], list[str]]) -> list[str]:
-        """Switch to reading from the agent, and return the result of `read`. If that fails too, raise Marathon's
-        error.
+        """Switch to reading from the agent, and return the result of `read`.
+
+        If the agent cannot be read either, raise Marathon's error, `refusal`.
         """
         try:
             tail = self._at_agent()
@@ -242,6 +244,7 @@ def _list_current_sources(state: AppState) -> list[LogSource]:
     for instance in state.instances:
         for task_id in instance.tasks:
             task = Instance(task_id, instance.state, instance.host, agent=instance.agent, since=instance.since)
+            # In a pod, a task's id is the instance's id, a dot and the container's name, perhaps with a further suffix.
             container = task_id.removeprefix(f"{instance.task}.").partition(".")[0] if instance.containers else ""
             sources.append(LogSource(task, container))
     return sources

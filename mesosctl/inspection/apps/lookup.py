@@ -30,14 +30,14 @@ def suggesting(connection: ClusterConnection, id: str) -> Iterator[None]:
     try:
         yield
     except NotFound as error:
-        # The error already has advice, because the server is not a Marathon.
+        # If the error already has advice, the server is not a Marathon at all.
         if error.fix:
             raise
         try:
             ids = connection.list_ids()
         except MesosctlError:
             raise error from None
-        # The app exists, so something else is missing, such as a version.
+        # If the app exists, something else is missing, such as a version.
         if id in ids:
             raise
         fix = _make_suggestion(id, ids) or f"see: {connection.format_command('list')}"

@@ -47,7 +47,7 @@ class NodeResource:
     host_total: float | None = None
     """What the whole host has."""
     used: float | None = None
-    """What everything on the host uses. With Apache Mesos and Clusterd, only the tasks are counted."""
+    """What everything on the host uses. With Apache Mesos and its fork Clusterd, only the tasks are counted."""
     used_percent: float | None = None
 
 
@@ -107,8 +107,8 @@ class TaskOverview:
 class Overview:
     """The agents and the active tasks that a master knows. The constructor fetches them, and raises MesosctlError.
 
-    `cluster` is the inventory's, if there is one. `to_agent` connects directly to an agent. It is used to measure usage
-    if the master cannot collect that.
+    `cluster` is the cluster of the inventory, if there is one. `to_agent` connects directly to an agent. It is used to
+    measure usage if the master cannot collect that.
     """
 
     def __init__(self, master: Master, cluster: DeclaredCluster | None, to_agent: Connect | None = None) -> None:
@@ -129,11 +129,10 @@ class Overview:
         self._tasks = [task for task in master.tasks() if task.state not in _ENDED]
 
     def list_agent_rows(self) -> list[AgentOverview]:
-        """Return a row for each agent that the master knows, and for each agent host of the inventory that it does
-        not.
-        """
+        """Return a row for each agent that the master knows, and for each agent of the inventory that is missing."""
         usage = self._measure_usage(list(self._agents), containers=False)
         task_counts = Counter(task.agent_id for task in self._tasks)
+        # Only a registered agent has an `endpoint`, its address and port.
         registered_hosts = {self._get_host_name(id) for id, (agent, _) in self._agents.items() if agent.endpoint}
 
         nodes: list[AgentOverview] = []
@@ -216,15 +215,11 @@ class Overview:
         return next((host.name for host in self._hosts or () if is_agent_of_host(agent, host)), None)
 
     def _get_host_name(self, id: str) -> str:
-        """Return the name to show for an agent id: the inventory's, or else the agent's hostname, or else the id
-        itself.
-        """
+        """Return the name to show for an agent id: the inventory's, or else the agent's hostname, or else the id."""
         return self._names.get(id) or (self._agents[id][0].hostname if id in self._agents else id)
 
     def _make_task_row(self, task: MasterTask, instances: Mapping[str, tuple[str, Instance]] | None) -> TaskOverview:
-        """Return a task's row, without measured usage. Marathon's `instances` supply its app and may supply its
-        health.
-        """
+        """Return a task's row, without measured usage. Its app, and perhaps its health, come from `instances`."""
         app, instance = (instances or {}).get(task.id, (None, None))
         # If Marathon has not listed the task, derive the app from the task's id.
         if not app and "marathon" in task.framework and (match := _MARATHON_TASK.match(task.id)):
@@ -307,11 +302,12 @@ def filter_tasks(
 def sort_rows(rows: Iterable[Row], key: str) -> list[Row]:
     """Return the rows sorted by the column `key`, and then by host.
 
-    For a resource, the largest usage comes first, and then the largest allocation. `tasks` puts the agent with the most
-    first, and `age` the youngest task. Text is sorted naturally, so that `h2` comes before `h10`.
+    For a resource, the largest usage comes first, and then the largest allocation. The key `tasks` puts the agent with
+    the most tasks first, and `age` the youngest task. Text is sorted naturally, so that `h2` comes before `h10`.
     """
 
     def make_natural_key(text: str | None) -> list[str]:
+        # Numbers are padded to the same width, and a missing text becomes "~" so that it sorts last.
         return [part.zfill(20) if part.isdecimal() else part for part in re.split(r"(\d+)", text or "~")]
 
     def rank(row: Row) -> Any:
@@ -330,7 +326,8 @@ def sort_rows(rows: Iterable[Row], key: str) -> list[Row]:
 
 
 def _describe_agent_state(agent: Agent) -> str:
-    # For a deactivated or draining agent, the master does not report whether it is connected.
+    # `agent.state` is DRAINING, DRAINED or "". For a deactivated or draining agent, the master does not report whether
+    # it is connected.
     if agent.deactivated or agent.state:
         return agent.state.lower() or "deactivated"
     return "ready" if agent.connected else "disconnected"

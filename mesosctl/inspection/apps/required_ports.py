@@ -1,11 +1,11 @@
-"""Decides which ports of an app must accept connections before its release counts as successful.
+"""Decides which ports of an app must accept connections before its release (deployment) counts as successful.
 
-These are the ports that were open before the release, those that have a VIP, and the one given to `app run --port`. A
-command that deploys an app keeps waiting while one of them is closed.
+These are the ports that were open before the release, those that have a virtual IP (VIP), and the one given to `app run
+--port`. A command that deploys an app keeps waiting while one of them is closed.
 
-Marathon probes the ports, so a CI job needs no connection to the agents. Their state from before the release is kept
-here, in the client, where a change of Marathon's leader cannot lose it. Apache's Marathon and ours before 0.5 do not
-report ports, so no port is required there.
+Marathon probes the ports, so a CI job needs no connection to the agents. The ports' state from before the release is
+kept here, in the client, where a change of Marathon's leader cannot lose it. The original Marathon does not report
+ports, and nor does mesosctl's own before version 0.5. With those, no port is required.
 """
 
 from __future__ import annotations
@@ -35,6 +35,7 @@ class RequiredPorts:
         self._latest: dict[str, tuple[AppState, Sequence[AppPort]]] = {}
         """The ports that Marathon reported last, with the app's state at that time, by app id."""
         self._demanded: set[tuple[str, int]] = set()
+        """The app id and container port of each call of `demand`."""
 
     def demand(self, id: str, container_port: int) -> None:
         """Require a port on which, according to the user, the app's container listens."""

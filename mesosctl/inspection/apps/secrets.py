@@ -33,7 +33,10 @@ def fetch_visible_secrets(marathon: MarathonClient) -> tuple[SecretStatus, ...]:
 
 
 def find_outdated_secrets(marathon: MarathonClient, ids: Collection[str]) -> dict[str, tuple[str, ...]]:
-    """Return the names of the secrets with whose old value an app or pod still runs, for each of `ids` that has any."""
+    """Return, by app or pod id, the names of the secrets whose old value it still uses.
+
+    Only those of `ids` that have such a secret are in the result.
+    """
     secrets = fetch_visible_secrets(marathon)
     names = {id: tuple(secret.name for secret in secrets if id in secret.outdated) for id in ids}
     return {id: outdated for id, outdated in names.items() if outdated}
@@ -50,6 +53,7 @@ def find_unusable_secrets(marathon: MarathonClient, spec: RunSpec) -> list[Viola
 
     missing = "the secret {0} does not exist, or is not in this login's groups; run: mesosctl secret set {0}"
     problems = {name: secret.problem for name, secret in secrets.items()}
+    # `secret_sources` yields the path of each field that refers to a secret, and that secret's name.
     checked = ((path, problems.get(name, missing.format(name))) for path, name in secret_sources(spec))
     return [Violation(path, problem) for path, problem in checked if problem]
 

@@ -1,7 +1,8 @@
 """Fetches the persistent volumes of apps and pods from the agents, for `mesosctl volume list`.
 
-An agent's "holdings" are its live volumes, and the destroyed ones that are still in its trash. While a volume is being
-moved to another agent it exists on both, and the one that its instance does not use is a "spare".
+An agent's "holdings" are its live volumes, and the destroyed ones that are still in its trash. A "resident" is an app
+instance that has such volumes. While a volume is being moved to another agent it exists on both agents, and the copy
+that its instance does not use is a "spare".
 """
 
 from __future__ import annotations

@@ -54,8 +54,8 @@ class Snapshot:
     def find_failure(self, app: AppState) -> TaskFailure | None:
         """Return the app's last task failure if it happened since the deployment began, or else None.
 
-        If no deployment is followed, a failure counts only while the app keeps crashing, provided that Marathon reports
-        that.
+        If no deployment is followed, a failure counts only while the app keeps crashing. That rule needs the
+        `diagnosis`, which only mesosctl's own Marathon sends.
         """
         if not self.begun and app.diagnosis and not app.crash_loop:
             return None
@@ -73,6 +73,7 @@ class Snapshot:
         """Return why an instance of the app cannot be placed or is unhealthy, or "" if there is no such instance."""
         if app.diagnosis:
             return app.cause if app.status in ("waiting", "unhealthy") else ""
+        # With a `delay`, Marathon is only backing off after failures, and does not lack a place for the instance.
         return str(app.waiting) if app.waiting and not app.waiting.delay else ""
 
 
@@ -87,7 +88,7 @@ class DeploymentReplaced(DeploymentError):
 def fetch_app_states(
     marathon: MarathonClient, ids: Collection[str], deployments: Sequence[DeploymentAnswer] | None = None
 ) -> dict[str, AppState]:
-    """Return the state of each of these apps and pods, by id. Those that do not exist are left out.
+    """Return the state of each of these apps and pods, by id. The result lacks those that do not exist.
 
     `deployments` are Marathon's current ones, if the caller has already fetched them.
     """
@@ -120,9 +121,7 @@ class WaitGoal:
     """Wait until this function, which lists an app's closed ports, returns nothing for every app."""
 
     def list_awaited_urls(self, app: AppState) -> list[AppUrl]:
-        """Return the app's URLs to wait for: the unserved ones, and always those that the ingress has yet to pick
-        up.
-        """
+        """Return the app's URLs to wait for: the unserved ones, and those that the ingress has yet to pick up."""
         return [*self.unserved(app), *app.required_urls(UrlState.PENDING)]
 
 
@@ -191,7 +190,7 @@ class _Stopwatch:
         self._since = 0.0
 
     def measure(self, value: object) -> float:
-        """Return the seconds since `value` was first passed in a row. None resets the stopwatch."""
+        """Return for how many seconds successive calls have passed this same `value`. None resets the stopwatch."""
         if value is None or value != self._value:
             self._value, self._since = value, self._clock()
         return self._clock() - self._since

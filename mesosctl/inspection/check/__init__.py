@@ -27,7 +27,8 @@ SAFETY = "safety"
 def get_check_id(result: Problem) -> str:
     """Return the id of the check that a result belongs to.
 
-    The results of the check `safety` have other ids, namely those of the refusals that `bootstrap` would make.
+    Usually that is the result's own id. But each result of the check `safety` has the id of the reason for which
+    `bootstrap` would refuse to run.
     """
     return result.id if result.id in CHECKS else SAFETY
 

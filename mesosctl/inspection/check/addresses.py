@@ -1,7 +1,8 @@
 """The checks of `mesosctl check` for a host's own address, and for Docker networks that overlap needed addresses.
 
-A host cannot reach an outside address that lies within one of its Docker networks. Each function gets a `HostView`,
-which has the host's inventory entry and reported facts, and returns one result: OK, a warning or an error.
+A host cannot reach an outside address that lies within one of its Docker networks; the network "hides" it. Each
+function gets a `HostView`, which has the host's settings and the facts that it has reported, and returns one result:
+OK, a warning or an error.
 """
 
 from __future__ import annotations

@@ -46,11 +46,11 @@ def run_all_checks(
     failures: Mapping[str, HostFailure],
     unchecked: Mapping[str, Facts] = MappingProxyType({}),
 ) -> list[Problem]:
-    """Return the results of all checks, sorted by host and then by check. Those of the whole cluster come last.
+    """Return the results of all checks, sorted by host and then by check. The cluster-wide results come last.
 
     `facts` has the detailed facts of the hosts that answered, and `failures` says why others did not. A host that is in
-    neither was not asked. `unchecked` has the facts of hosts that are not checked themselves, but share data with those
-    that are.
+    neither was not asked. `unchecked` has the facts of further hosts, which are not checked themselves. They are needed
+    because they share data with the checked hosts.
     """
     all_facts = {**unchecked, **facts}
     cluster = resolve_cluster(cluster, all_facts)
@@ -76,7 +76,7 @@ def run_fault_checks(
 ) -> list[Problem]:
     """Return the results of only those checks that can explain a fault of a running cluster.
 
-    These checks do not need the additional facts of `Extra.PREREQUISITES`.
+    These checks do not need the facts about the prerequisites of an installation, which take longer to gather.
     """
     return list(_check_each_host(resolve_cluster(cluster, facts), facts, failures, _run_host_fault_checks))
 

@@ -2,7 +2,7 @@
 
 An *edition* is a set of default settings, which the inventory selects with its key `defaults`. An existing cluster
 keeps its edition when mesosctl is upgraded. The check lists the settings that the latest edition would add, and says
-how to switch to it.
+how to switch to it. `cluster.origins` records where the cluster's settings have come from.
 """
 
 from __future__ import annotations
@@ -29,14 +29,16 @@ def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
     if not cluster.with_role(Role.AGENT):
         return
-    # `secure` is left out, because the check `authentication` reports it.
+    # `missing_defaults` has the keys that the first edition would set. Skip `secure`, because the check
+    # `authentication` reports it.
     missing = sorted(cluster.origins.missing_defaults - {"secure"})
     missing += [key for key in _list_added_keys(cluster, facts) if key not in missing]
     if not missing:
         yield _make_ok_result("the inventory has the settings for production")
         return
 
-    # Recommend `mesosctl secure` first. The master refuses a new principal for a running Marathon at any other time.
+    # Recommend `mesosctl secure` first. The edition gives Marathon a principal, and the master accepts a new principal
+    # for a running Marathon only during that command.
     first = "" if cluster.secure else "run mesosctl secure, then "
     more = "" if cluster.with_role(Role.INGRESS) else ". For host names and HTTPS, give a host the role ingress"
     yield Problem(
@@ -70,6 +72,7 @@ def _compare_with_latest(cluster: Cluster, facts: Mapping[str, Facts]) -> Proble
 def _list_added_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     """Return the inventory keys that the latest edition would set, and the cluster's current edition does not."""
     keys = apply_edition(cluster, LATEST).origins.edition - cluster.origins.edition
+    # This default does not apply to a Marathon that the operator has installed.
     if _has_own_marathon(cluster, facts):
         keys -= {"marathon.flags.enable_features"}
     return sorted(keys)

@@ -1,7 +1,7 @@
 """The check of `mesosctl check` for a host's own firewall (firewalld or ufw).
 
 The firewall must let the cluster's traffic in, and should not open the cluster's internal ports to everybody. The
-functions get a `HostView`, which has the host's inventory entry and reported facts.
+functions get a `HostView`, which has the host's settings and the facts that it has reported.
 """
 
 from __future__ import annotations

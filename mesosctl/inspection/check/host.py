@@ -1,8 +1,8 @@
 """The checks of `mesosctl check` that concern one host by itself: its system, software, memory and disks.
 
-Each check gets a `HostView`, which has the host's inventory entry and the facts that it has reported. It returns one
-result: OK, a warning or an error. "Bundled" refers to mesosctl's own Mesos and Marathon, which are written in Python.
-Clusterd is a fork of Apache Mesos.
+Each check gets a `HostView`, which has the host's settings and the facts that it has reported. It returns one result:
+OK, a warning or an error. "Bundled" refers to mesosctl's own Mesos and Marathon, which are written in Python. Clusterd
+is a fork of Apache Mesos.
 """
 
 from __future__ import annotations
@@ -214,7 +214,7 @@ def _check_memory(view: HostView) -> Problem:
 
 
 def _check_disk(view: HostView) -> Problem:
-    """Check the free space in the directories that the cluster uses. If any is short, only those are listed."""
+    """Check the free space in the directories that the cluster uses. If some have too little, only those are listed."""
     free = view.facts.disk_free_mb
     if not free:
         return view.warning("disk", "the host does not report its free space", "check it with df")
@@ -237,6 +237,7 @@ def check_cgroups(view: HostView) -> Problem:
     bundled agent works with either, but needs the memory controller to enforce memory limits.
     """
     cgroup, agent = view.facts.cgroup, view.cluster.agent(view.host)
+    # Only the bundled agent has this capability, so `has_apache_agent` is true for Clusterd too.
     has_apache_agent = view.host.has(Role.AGENT) and not view.cluster.can(Capability.ANY_CGROUP_VERSION)
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
     is_clusterd = has_apache_agent and clusterd.runs_on(view.cluster, view.facts)

@@ -1,7 +1,7 @@
 """The check of `mesosctl check` for the mount options of a host's file systems.
 
 It finds read-only file systems that `bootstrap` must write to, and `noexec` on those from which programs must run. The
-functions get a `HostView`, which has the host's inventory entry and reported facts.
+functions get a `HostView`, which has the host's settings and the facts that it has reported.
 """
 
 from __future__ import annotations
@@ -20,9 +20,7 @@ def check_mounts(view: HostView) -> Iterator[Problem]:
 
 
 def _find_mount_problems(view: HostView) -> Iterator[Problem]:
-    """Yield a result for each read-only mount, and for `noexec` on the programs' folders or the agent's work
-    directory.
-    """
+    """Yield a result for each read-only mount, and for `noexec` where programs or tasks have to run."""
     mounts = view.facts.mounts
     for point in dict.fromkeys(mount.point for mount in mounts.values() if "ro" in mount.options):
         # On an installed host this is only a warning: some sites make /usr writable only while they install software.
