@@ -114,7 +114,9 @@ class TaskLogs:
         is_worth_showing = failure and (state.crash_loop or not state.instances or failure.age < RECENT_SECONDS)
         if listed is None:
             # This Marathon does not serve logs. The only ended task that it reports is the last one that failed.
-            ended = [LogSource(failure.instance, "", True, bool(is_worth_showing))] if failure and failure.agent else []
+            ended: list[LogSource] = []
+            if failure and failure.agent:
+                ended.append(LogSource(failure.instance, ended=True, crashed=bool(is_worth_showing)))
             return [*_list_current_sources(state), *ended]
 
         failed = (task for task in listed if task.ended and failure and failure.task in (task.task_id, task.instance))
@@ -127,11 +129,9 @@ class TaskLogs:
         def open_on_agent() -> Tail:
             return Tail(self._agents().connect_to_agent(task), task, name)
 
-        return (
-            _ServedTail(self._marathon, id, task, name, open_on_agent)
-            if self._is_served and name in STREAMS
-            else open_on_agent()
-        )
+        if self._is_served and name in STREAMS:
+            return _ServedTail(self._marathon, id, task, name, open_on_agent)
+        return open_on_agent()
 
     def read_excerpt(self, id: str, instance: Instance) -> LogExcerpt:
         """Return the last lines of an instance's stdout and stderr, or the error that prevents reading them.
@@ -173,10 +173,10 @@ class _ServedTail:
     """
 
     def __init__(
-        self, marathon: MarathonClient, id: str, task: Instance, name: str, at_agent: Callable[[], Tail]
+        self, marathon: MarathonClient, id: str, task: Instance, name: str, open_on_agent: Callable[[], Tail]
     ) -> None:
         self._read: Callable[..., LogPart] = lambda **position: marathon.log_part(id, task.task, name, **position)
-        self._at_agent = at_agent
+        self._at_agent = open_on_agent
         self._agent: Tail | None = None
         """The reader on the agent, once Marathon has refused."""
         self._offset: int | None = None
@@ -198,7 +198,7 @@ class _ServedTail:
             try:
                 part = self._read(offset=self._offset or 0)
             except MarathonError as refusal:
-                if self._offset is None:
+                if self._offset is None:  # this was the first request
                     return self._fall_back_to_agent(refusal, Tail.more)
                 # Do not lose what has been read. If the error persists, the next call raises it.
                 if lines:
@@ -251,5 +251,5 @@ def _list_current_sources(state: AppState) -> list[LogSource]:
 
 
 def _make_source(listed: LogSourceAnswer, *, crashed: bool) -> LogSource:
-    task = Instance(listed.task_id, "", listed.host, agent=listed.agent_id, since=listed.staged_at)
-    return LogSource(task, listed.container or "", listed.ended, crashed)
+    task = Instance(task=listed.task_id, state="", host=listed.host, agent=listed.agent_id, since=listed.staged_at)
+    return LogSource(task, container=listed.container or "", ended=listed.ended, crashed=crashed)

@@ -55,7 +55,7 @@ def _make_suggestion(id: str, ids: Sequence[str]) -> str:
     # Prefer ids whose last part is the same or similar, since the user may only have left out the group.
     names = {posixpath.basename(other) for other in ids}
     name = posixpath.basename(id)
-    near_names = [name] if name in names else difflib.get_close_matches(name, names, 1, 0.7)
+    near_names = [name] if name in names else difflib.get_close_matches(name, names, n=1, cutoff=0.7)
     near = [other for other in ids if posixpath.basename(other) in near_names]
-    near = near or difflib.get_close_matches(id, ids, 1, 0.8)
+    near = near or difflib.get_close_matches(id, ids, n=1, cutoff=0.8)
     return f"did you mean {' or '.join(near[:_MAX_SUGGESTED])}?" if near else ""

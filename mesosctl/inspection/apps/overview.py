@@ -101,7 +101,9 @@ class TaskOverview:
         match = _MARATHON_TASK.match(self.id) if self.app else None
         if not match:
             return self.id
-        return f"{match[2]} {match[3]}" if match[3] and not match[3].isdecimal() else match[2]
+        _, uuid_start, container = match.groups()
+        # A number in that position is not the name of a container.
+        return f"{uuid_start} {container}" if container and not container.isdecimal() else uuid_start
 
 
 class Overview:
@@ -207,8 +209,13 @@ class Overview:
         usage = self._master.fetch_usage(ids, containers=containers)
         if usage or not self._to_agent or self._master.forwards_to_agents():
             return usage
-        agents = (self._agents[id][0] for id in ids if id in self._agents)
-        urls = {agent.id: self._master.url_of(agent) for agent in agents if agent.endpoint}
+        urls: dict[str, str] = {}
+        for id in ids:
+            if id not in self._agents:
+                continue
+            agent, _ = self._agents[id]
+            if agent.endpoint:
+                urls[agent.id] = self._master.url_of(agent)
         return statistics.measure_usage(self._to_agent, urls)
 
     def _find_inventory_name(self, agent: Agent) -> str | None:
@@ -216,7 +223,10 @@ class Overview:
 
     def _get_host_name(self, id: str) -> str:
         """Return the name to show for an agent id: the inventory's, or else the agent's hostname, or else the id."""
-        return self._names.get(id) or (self._agents[id][0].hostname if id in self._agents else id)
+        if id not in self._agents:
+            return id
+        agent, _ = self._agents[id]
+        return self._names[id] or agent.hostname
 
     def _make_task_row(self, task: MasterTask, instances: Mapping[str, tuple[str, Instance]] | None) -> TaskOverview:
         """Return a task's row, without measured usage. Its app, and perhaps its health, come from `instances`."""
@@ -253,9 +263,8 @@ class TaskListing:
 
 
 def list_nodes(connection: ClusterConnection, sort: str) -> list[AgentOverview]:
-    return sort_rows(
-        Overview(connection.mesos, connection.cluster, connection.make_agent_connector()).list_agent_rows(), sort
-    )
+    overview = Overview(connection.mesos, connection.cluster, connection.make_agent_connector())
+    return sort_rows(overview.list_agent_rows(), sort)
 
 
 def list_tasks(
@@ -276,8 +285,13 @@ def list_tasks(
     except MesosctlError as error:
         marathon_error = error
 
-    chosen = list(filter_tasks(overview.list_task_rows(instances), list(map(absolute, apps)), hosts, framework))
-    return TaskListing(sort_rows(overview.add_usage(chosen), sort), bool(apps or hosts or framework), marathon_error)
+    app_ids = list(map(absolute, apps))
+    chosen = list(filter_tasks(overview.list_task_rows(instances), app_ids, hosts, framework))
+    return TaskListing(
+        tasks=sort_rows(overview.add_usage(chosen), sort),
+        is_filtered=bool(apps or hosts or framework),
+        marathon_error=marathon_error,
+    )
 
 
 def fetch_marathon_instances(marathon: MarathonClient) -> dict[str, tuple[str, Instance]]:

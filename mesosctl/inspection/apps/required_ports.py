@@ -78,9 +78,11 @@ class RequiredPorts:
 
     def _fetch_ports(self, app: AppState) -> Sequence[AppPort]:
         """Return the app's ports. Marathon is asked only once for each `AppState`, that is, once for each poll."""
-        if app.id not in self._latest or self._latest[app.id][0] is not app:
-            self._latest[app.id] = app, self._marathon.ports(app.id)
-        return self._latest[app.id][1]
+        fetched_for, ports = self._latest.get(app.id, (None, ()))
+        if fetched_for is not app:
+            ports = self._marathon.ports(app.id)
+            self._latest[app.id] = app, ports
+        return ports
 
 
 def _is_pending(ports: Sequence[AppPort]) -> bool:
@@ -94,6 +96,7 @@ def _find_successor(old: AppPort, before: Sequence[AppPort], after: Sequence[App
     """
     same_name = [port for port in after if old.name and port.name == old.name]
     same_number = [port for port in after if old.container_port and port.container_port == old.container_port]
-    # If a port has been removed, the positions of the others may have shifted.
-    same_place = [after[old.index]] if len(after) >= len(before) else []
-    return next(iter(same_name or same_number or same_place), None)
+    # Do not match by position if a port has been removed, because the positions of the others may have shifted.
+    same_position = [after[old.index]] if len(after) >= len(before) else []
+    matches = same_name or same_number or same_position
+    return matches[0] if matches else None

@@ -29,7 +29,10 @@ class Spare(StrEnum):
 def fetch_volumes(connection: ClusterConnection, hosts: Sequence[Host], app: str | None) -> list[Holdings]:
     """Return the volumes on the agents among `hosts`, with their used space. With `app`, return only that app's."""
     holdings = connection.trash().holdings(hosts, measure=True)
-    return [agent.select_apps(absolute(app).__eq__) for agent in holdings] if app else holdings
+    if not app:
+        return holdings
+    app_id = absolute(app)
+    return [agent.select_apps(lambda id: id == app_id) for agent in holdings]
 
 
 def find_spares(connection: ClusterConnection, holdings: Sequence[Holdings]) -> dict[str, Spare]:

@@ -95,11 +95,13 @@ def fetch_app_states(
     if not ids:
         return {}
 
+    # One request fetches all the apps, by the common prefix of their ids. Any id that is not among them may be a pod.
     workloads = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*STATE, "readiness"))
     for id in set(ids) - {app.id for app in workloads}:
         with suppress(NotFound):
             workloads.append(marathon.pod(id))
-            deployments = marathon.deployments() if deployments is None else deployments
+            if deployments is None:  # they are needed only for the state of pods
+                deployments = marathon.deployments()
 
     by_id = build_states(workloads, marathon.queue(), deployments or ())
     return {id: by_id[id] for id in ids if id in by_id}
@@ -208,7 +210,8 @@ class _Watch:
         self._gone = gone
         self._versions: dict[str, str] | None = None
         """The version of each app at the first successful poll."""
-        self._last = Snapshot({}, begun=min((deployment.version for deployment in deployments), default=""))
+        begun = min((deployment.version for deployment in deployments), default="")
+        self._last = Snapshot(apps={}, begun=begun)
         self.going_on = True
         """Whether an awaited deployment was still in progress at the last poll."""
 

@@ -22,11 +22,15 @@ from mesosctl.tasks.safety_checks.network import (
 
 def check_address(view: HostView) -> Problem:
     """Check that the other hosts can reach the host at its address, and that the cluster is configured with it."""
-    cluster, host, stored_record = view.cluster, view.host, view.facts.identity.record
+    cluster, host = view.cluster, view.host
     if reason := explain_wrong_address(cluster, host, view.facts):
+        # It is an error only if one of the host's services has to listen on that address.
         report = view.error if binds_address(cluster, host) else view.warning
         return report("address", reason, suggest_address_settings(cluster, [host], view.everyone))
-    # The address was discovered and has changed since the last bootstrap, for example because its DNS record has.
+
+    # `host.place` is set if the address is not the one by which the inventory lists the host, but was looked up. It may
+    # then have changed since the last bootstrap recorded it on the host, for example because a DNS record has.
+    stored_record = view.facts.identity.record
     if host.place and stored_record and host.address not in stored_record.addresses:
         return view.error("address", f"the cluster is not configured with its address {host.ip}", "mesosctl bootstrap")
 

@@ -66,7 +66,7 @@ def run_all_checks(
     results += security.check_security(cluster, all_facts)
     results += safety.check_bootstrap_safety(cluster, facts, results, unchecked)
 
-    host_order: dict[tuple[str, ...], int] = {(host.name,): place for place, host in enumerate(cluster.hosts)}
+    host_order: dict[tuple[str, ...], int] = {(host.name,): position for position, host in enumerate(cluster.hosts)}
     last = len(host_order)
     return sorted(results, key=lambda result: (host_order.get(result.hosts, last), CHECKS.index(get_check_id(result))))
 
@@ -110,11 +110,11 @@ def _check_authentication(cluster: Cluster) -> Problem:
         message = "every service requires a password for changes"
         return Problem("authentication", (), message, severity=Severity.OK)
 
-    scripts = "; masters and agents answer ?jsonp= with scripts, which web pages can load"
+    jsonp_note = "; masters and agents answer ?jsonp= with scripts, which web pages can load"
     return Problem(
         "authentication",
         (),
-        f"without a password, {', and '.join(risks)}{scripts if cluster.with_role(Role.MASTER) else ''}",
+        f"without a password, {', and '.join(risks)}{jsonp_note if cluster.with_role(Role.MASTER) else ''}",
         "let only trusted machines connect to them (firewall), or turn on passwords and TLS with: mesosctl secure",
         severity=Severity.WARNING,
     )

@@ -53,14 +53,16 @@ def needs_measuring_again(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     median_clock = compute_median_offset(facts)
     for host in facts.values():
         looks_wrong = abs(host.clock - median_clock.least) > cluster.time.max_skew
-        if looks_wrong and abs(_compute_offset_from_median(host, median_clock).certain) <= cluster.time.max_skew:
+        certain_offset = _compute_offset_from_median(host, median_clock).certain
+        if looks_wrong and abs(certain_offset) <= cluster.time.max_skew:
             return True
     return False
 
 
 def judge_host(cluster: Cluster, name: str, everyone: Mapping[str, Facts], median_clock: ClockOffset) -> Problem:
     """Return the result for one host's clock. `median_clock` is what `compute_median_offset` returns for `everyone`."""
-    limit, offset = cluster.time.max_skew, _compute_offset_from_median(everyone[name], median_clock)
+    limit = cluster.time.max_skew
+    offset = _compute_offset_from_median(everyone[name], median_clock)
     reference = f"the median of {len(everyone)} hosts"
 
     if abs(offset.certain) > limit:

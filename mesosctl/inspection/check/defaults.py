@@ -39,22 +39,24 @@ def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
     # Recommend `mesosctl secure` first. The edition gives Marathon a principal, and the master accepts a new principal
     # for a running Marathon only during that command.
-    first = "" if cluster.secure else "run mesosctl secure, then "
-    more = "" if cluster.with_role(Role.INGRESS) else ". For host names and HTTPS, give a host the role ingress"
+    secure_first = "" if cluster.secure else "run mesosctl secure, then "
+    ingress_hint = "" if cluster.with_role(Role.INGRESS) else ". For host names and HTTPS, give a host the role ingress"
     yield Problem(
         "defaults",
         (),
         f"the inventory has no edition of the defaults, and does not set {', '.join(missing)}",
-        f"{_explain_finalizing(facts)}{first}add `defaults: {LATEST}` and run mesosctl bootstrap. {_EXPLAINED}{more}",
+        f"{_explain_finalizing(facts)}{secure_first}add `defaults: {LATEST}` and run mesosctl bootstrap. "
+        f"{_EXPLAINED}{ingress_hint}",
         severity=Severity.WARNING,
     )
 
 
 def _compare_with_latest(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem:
     """Return the result for a cluster that already has an edition."""
+    # If the inventory names no edition, the cluster has the one that its servers have recorded.
     owner = "cluster" if cluster.origins.omits_edition else "inventory"
     present = f"the {owner} has edition {cluster.defaults} of the defaults"
-    notes = origins.describe_left_out(cluster.origins.left_out)
+    notes = origins.describe_left_out(cluster.origins.left_out)  # why some of the edition's defaults are not applied
     gained = _list_added_keys(cluster, facts)
     if not gained:
         return _make_ok_result("; ".join((present, *notes)))

@@ -27,7 +27,7 @@ def check_firewall(view: HostView) -> Iterator[Problem]:
 
 
 def _make_exposure_warning(view: HostView, exposure: ExposedPort) -> Problem:
-    port, gap = exposure
+    port, gap = exposure  # `gap` is the firewall setting that opens the port, and `port.path` the port's inventory key
     return view.warning(
         "firewall",
         f"{gap.description} admits everybody to port {port.span} ({port.what}), which is for the cluster only",
@@ -58,6 +58,7 @@ def _check_cluster_admitted(view: HostView) -> Iterator[Problem]:
     elif missing := rules.list_missing_rules(cluster, host, facts):
         message = f"{active}: bootstrap will open {rules.summarize_rules(missing)}"
         # Missing rules are normal before the first bootstrap. On an installed host, they may already cut a service off.
-        yield view.warning("firewall", message, "mesosctl bootstrap") if facts.enabled else view.ok("firewall", message)
+        is_installed = bool(facts.enabled)  # mesosctl has enabled some service
+        yield view.warning("firewall", message, "mesosctl bootstrap") if is_installed else view.ok("firewall", message)
     else:
         yield view.ok("firewall", f"{active} has the cluster's rules")

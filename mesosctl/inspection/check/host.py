@@ -68,7 +68,7 @@ def _check_lock(view: HostView) -> Problem:
     """Warn if another run of mesosctl currently holds the host's lock."""
     # The lock is `RUN MACHINE EXPIRY PID OWNER`, or "" if there is none. It expires by the host's clock.
     run, _, expiry, _, owner = [*view.facts.lock.split(" ", 4), "", "", "", "", ""][:5]
-    now = time.time() + view.facts.clock
+    now = time.time() + view.facts.clock  # `clock` is the offset of the host's clock
     if expiry.isdigit() and int(expiry) > now:
         message = f"{owner} is working on it (run {run}), for at most another {int(expiry) - now:.0f} seconds"
         return view.warning("lock", message, UNLOCK)
@@ -136,7 +136,8 @@ def _check_python(view: HostView) -> Problem:
         fix = "bootstrap or `mesosctl check --fix` will install it"
         return view.warning("python", f"{python.path.rpartition('/')[2]} is not installed yet", fix)
     if drawback := find_python_warning(view.facts):
-        return view.warning("python", *drawback)
+        message, fix = drawback
+        return view.warning("python", message, fix)
     return view.ok("python", version)
 
 
@@ -171,10 +172,8 @@ def _check_docker(view: HostView) -> Problem:
     if not view.host.has(Role.AGENT):
         return view.ok("docker", "not needed")
 
-    engine, managed = (
-        view.facts.docker_engine,
-        docker_repository.choose_engine_source(view.cluster, view.facts) != "none",
-    )
+    engine = view.facts.docker_engine
+    managed = docker_repository.choose_engine_source(view.cluster, view.facts) != "none"
     if untrusted := registries.find_registries_untrusted_for_tokens(view.cluster, engine):
         return view.warning(
             "docker",
@@ -219,13 +218,13 @@ def _check_disk(view: HostView) -> Problem:
     if not free:
         return view.warning("disk", "the host does not report its free space", "check it with df")
 
-    short = {path: size for path, size in free.items() if size < DISK_ENOUGH_MB}
-    text = ", ".join(f"{size} MB free in {path}" for path, size in (short or free).items())
-    if not short:
+    too_small = {path: size for path, size in free.items() if size < DISK_ENOUGH_MB}
+    text = ", ".join(f"{size} MB free in {path}" for path, size in (too_small or free).items())
+    if not too_small:
         return view.ok("disk", text)
 
     fix = f"free {DISK_ENOUGH_MB} MB for packages, data and logs"
-    if min(short.values()) < DISK_LEAST_MB:
+    if min(too_small.values()) < DISK_LEAST_MB:
         return view.error("disk", f"{text}: too little to install anything, or to keep data", fix)
     return view.warning("disk", text, fix)
 

@@ -21,18 +21,22 @@ def check_mounts(view: HostView) -> Iterator[Problem]:
 
 def _find_mount_problems(view: HostView) -> Iterator[Problem]:
     """Yield a result for each read-only mount, and for `noexec` where programs or tasks have to run."""
-    mounts = view.facts.mounts
+    mounts = view.facts.mounts  # by the directory that mesosctl needs
+    is_installed = bool(view.facts.enabled)  # mesosctl has enabled some service
     for point in dict.fromkeys(mount.point for mount in mounts.values() if "ro" in mount.options):
         # On an installed host this is only a warning: some sites make /usr writable only while they install software.
-        report = view.warning if view.facts.enabled and point in ("/usr", "/usr/local", "/opt") else view.error
+        report = view.warning if is_installed and point in ("/usr", "/usr/local", "/opt") else view.error
         message = f"{point} is mounted read-only, and bootstrap has to write there"
         yield report("mounts", message, f"mount -o remount,rw {point}")
 
     noexec = {path: mount.point for path, mount in mounts.items() if "noexec" in mount.options}
-    program_dirs = ["/usr/local", *(["/opt"] if runs_bundled(view.cluster, view.host, view.facts) else [])]
-    for path in (path for path in program_dirs if path in noexec):
-        message = f"{noexec[path]} is mounted with noexec, and the cluster's programs are installed in {path}"
-        yield view.error("mounts", message, _explain_allowing_exec(noexec[path]))
+    program_dirs = ["/usr/local"]
+    if runs_bundled(view.cluster, view.host, view.facts):  # mesosctl's own Mesos or Marathon
+        program_dirs.append("/opt")
+    for path in program_dirs:
+        if path in noexec:
+            message = f"{noexec[path]} is mounted with noexec, and the cluster's programs are installed in {path}"
+            yield view.error("mounts", message, _explain_allowing_exec(noexec[path]))
 
     work_dir = view.cluster.agent(view.host).work_dir
     if view.host.has(Role.AGENT) and work_dir in noexec:
