@@ -22,6 +22,7 @@ class ProxyBackend(NamedTuple):
 
     route: IngressRoute
     is_public: bool
+    """Whether everybody may reach the route's host names. Otherwise only internal networks may."""
     slots: tuple[ServerSlot, ...]
 
     @property
@@ -40,9 +41,12 @@ def backend_name(route: IngressRoute) -> str:
 def select_upstreams(upstreams: tuple[Upstream, ...], in_use: set[str]) -> list[Upstream]:
     """Return the tasks that should get requests. `in_use` has the ids of the tasks that get requests now.
 
-    A task qualifies if it is ready, or if its health is unknown and it is already in use. If none qualifies, all
-    unreachable tasks are returned, even those not in use. Agents are lost one after another, so keeping only the tasks
-    in use would send an app's whole load to its last task.
+    A task qualifies if it is ready. It also qualifies if it is already in use and its state is "unknown", which means
+    that a new Marathon leader has not checked its health yet.
+
+    If no task qualifies, all unreachable tasks are returned, even those not in use. The master loses contact with
+    agents one after another, and each loss takes a task out of use. Returning only the tasks in use would therefore
+    send an app's whole load to the task that was lost last.
     """
     serving: list[Upstream] = []
     for upstream in upstreams:

@@ -4,8 +4,8 @@ The ingress and the service for DNS names subclass `MarathonFollower` to learn a
 answer has a digest, which the next request sends back so that Marathon waits until something has changed.
 
 A Marathon leader that hangs does not close its connections, so it looks just like a slow one. While an answer is
-overdue, the follower therefore asks the other servers who the leader is. They delay their reply until there is a leader
-that responds.
+overdue, the follower therefore asks the other servers who the leader is. These servers delay their reply until there is
+a leader that responds.
 """
 
 from __future__ import annotations
@@ -36,7 +36,10 @@ NEXT_ANSWER_SECONDS = 5.5
 
 
 class MarathonAccess(Protocol):
-    """The settings for reaching Marathon: the servers' URLs, credentials as `name:password`, and CAs as PEM."""
+    """The settings for reaching Marathon.
+
+    `marathons` are the servers' URLs. `login` is `name:password`, or empty. `authorities` are the trusted CAs, as PEM.
+    """
 
     @property
     def marathons(self) -> tuple[str, ...]: ...
@@ -88,6 +91,7 @@ class MarathonFollower(ABC):
                 url = new_leader.url
             except (aiohttp.ClientError, OSError, msgspec.MsgspecError) as error:
                 self._record_failure(url, error)
+                # Continue with the next server, and after the last with the first.
                 url = access.marathons[(access.marathons.index(url) + 1) % len(access.marathons)]
                 await asyncio.sleep(self._retry_seconds)
 
@@ -115,6 +119,7 @@ class MarathonFollower(ABC):
             self.connection = MarathonConnection(session, url)
             try:
                 digest = ""
+                # Changed settings are a new object.
                 while access is self._access():
                     digest = await self._poll_or_detect_failover(session, url, digest, others)
                     self._is_failing = False
@@ -149,7 +154,7 @@ class MarathonFollower(ABC):
         raise _NewLeaderError(leader_watches[watch])
 
     async def _wait_for_new_leader(self, session: aiohttp.ClientSession, url: str, delay: float) -> str:
-        """Wait `delay` seconds, then keep asking the server at `url` for the leader. Return it once it has changed."""
+        """Wait `delay` seconds, then keep asking the server at `url` who leads. Return the first leader that is new."""
         pause = delay
         while True:
             await asyncio.sleep(pause)

@@ -56,9 +56,8 @@ class _Processes(NamedTuple):
 def render_connection_limit() -> str:
     """Return the lines for HAProxy's `global` section that set `maxconn` from the limit on open files.
 
-    By default, HAProxy reserves a descriptor for the health check of every server slot, although few checks run at a
-    time. More apps would then leave fewer connections, until HAProxy refused to start. Each connection needs two
-    descriptors.
+    By default, HAProxy reserves a descriptor for the health check of every `server` line, although few checks run at a
+    time. With more apps, it would then allow fewer connections, and finally refuse to start.
     """
     descriptors = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], _MAX_DESCRIPTORS)
     return f"  maxconn {descriptors * 2 // 5}\n  no strict-limits"
@@ -129,14 +128,16 @@ class Haproxy:
         for worker in processes.workers:
             for start in range(0, len(commands), _COMMANDS_PER_LINE):
                 batch = commands[start : start + _COMMANDS_PER_LINE]
+                # The master forwards a command with the prefix `@!PID` to that worker.
                 reply = await self._send_command(_MASTER, "; ".join(f"@!{worker} {command}" for command in batch))
                 lines = ["no answer"] if reply is None else reply.splitlines()
+                # A successful command prints nothing, or reports what it has changed.
                 errors = [line for line in lines if line and not re.search("changed|no need to change", line)]
                 if errors and worker == self._worker:
                     raise HaproxyError(f"HAProxy's runtime API: {errors[0]}")
 
     async def list_down_servers(self) -> set[tuple[str, str]]:
-        """Return (backend name, server name) for each server that is down. Free slots count as down too."""
+        """Return (backend name, server name) for each server that is down, including those that stand for no task."""
         table = await self._send_command(_WORKER, "show servers state") or ""
         return set(_DOWN_SERVER.findall(table))
 
@@ -155,6 +156,7 @@ class Haproxy:
     async def _begin_load(self) -> _Processes:
         """Start HAProxy, or signal it to reload. Return its reload count and workers from before that."""
         if not self._process:
+            # -W selects master-worker mode, and -S opens the master's socket.
             master = f"{self._folder}/{_MASTER},mode,600"
             self._process = await asyncio.create_subprocess_exec(self._program, "-W", "-S", master, "-f", self._file)
             return _Processes(reloads=0, workers=[])
@@ -202,9 +204,7 @@ class Haproxy:
         return _Processes(int(master[2]), [int(pid) for pid in re.findall(r"(?m)^(\d+) +worker", table)])
 
     async def _send_command(self, socket_name: str, line: str, seconds: float = 10) -> str | None:
-        """Send a line to the master's or the worker's socket, and return the reply, or None if there is none in
-        time.
-        """
+        """Send a line to the master's or the worker's socket. Return the reply, or None if none comes in time."""
         try:
             async with asyncio.timeout(seconds):
                 reader, writer = await asyncio.open_unix_connection(self._folder / socket_name)

@@ -2,8 +2,8 @@
 
 The ingress and the service for DNS names need this because Debian resolves a host's own name to 127.0.1.1, often in
 addition to its real address. Tasks behave differently on that loopback address. Docker's proxy accepts every connection
-there, even if nothing listens in the container, and a program that binds the real address refuses it. So the real
-address is preferred.
+to it, even if nothing listens in the container. A program that binds only the real address refuses every connection to
+it. So the real address is preferred.
 """
 
 from __future__ import annotations
@@ -37,6 +37,7 @@ def choose_address(resolved: Iterable[str], own_address: str = "") -> HostAddres
     `own_address` is this host's real address. It is used for a name that has only loopback addresses, as happens when
     /etc/hosts hides the host's entry in DNS.
     """
+    # Remove the zone of an IPv6 address, such as "%eth0".
     addresses = {ipaddress.ip_address(address.partition("%")[0]) for address in resolved}
     loopback = {address for address in addresses if address.is_loopback}
 

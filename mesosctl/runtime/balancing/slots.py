@@ -17,6 +17,9 @@ _FEWEST_SLOTS, _MOST_SPARE_SLOTS = 8, 256
 def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[ServerSlot, ...]:
     """Return the slots for a route's current tasks, given the backend's slots so far (`present`).
 
+    A route is one port of an app, and its upstreams are the app's tasks. A slot holds a task's (host, port), or None if
+    it is free.
+
     A task keeps its slot, and new tasks take free ones. The number of slots never shrinks. It is doubled until there is
     room for twice the app's instances (within a limit), so that a rolling upgrade needs no reload.
     """
@@ -53,7 +56,7 @@ def build_slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str
 def find_down_addresses(backend: ProxyBackend, failed_servers: Collection[tuple[str, str]]) -> set[tuple[str, int]]:
     """Return the addresses of a backend's tasks that HAProxy has marked as down.
 
-    `failed_servers` is the result of `Haproxy.list_down_servers`.
+    `failed_servers` are pairs of backend name and server name, from `Haproxy.list_down_servers`.
     """
     name = backend.name
     return {slot for number, slot in enumerate(backend.slots) if slot and (name, f"s{number}") in failed_servers}

@@ -24,7 +24,7 @@ STATUS_FILE = "status.json"
 
 
 class StatusWriter:
-    """Writes JSON documents that others read, but only when they have changed."""
+    """Writes JSON files for other programs to read. A file is rewritten only when its content has changed."""
 
     def __init__(self) -> None:
         self._written: dict[str, bytes] = {}

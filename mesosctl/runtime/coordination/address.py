@@ -30,7 +30,10 @@ class ZooKeeperUrl(msgspec.Struct, frozen=True):
     user: str | None = None
     password: str | None = None
     others: tuple[str, ...] = ()
-    """Additional credentials, each as user:password. The nodes that a client creates belong to all of its users."""
+    """Additional credentials, each as user:password.
+
+    A client authenticates as all of its users at once, and each of them may change the nodes that it creates.
+    """
 
     @property
     def credentials(self) -> str | None:
@@ -115,6 +118,7 @@ def parse_host(text: str) -> HostPort:
     is_valid_host = bool(host) and not any(map(str.isspace, host))
     is_valid_port = not colon or port.isdecimal()
     if not (is_well_formed and is_valid_host and is_valid_port):
+        # Show only what follows the last "@", so that the message contains no password.
         raise ValueError(
             f"Expecting a master as host:port, zk://host:port/path or file:///path, not '{text.rpartition('@')[2]}'"
         )

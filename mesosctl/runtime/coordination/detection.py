@@ -45,6 +45,7 @@ async def detect(
     address = parse_master(master)
     if isinstance(address, HostPort):
         yield await _resolve(address)
+        # Wait forever.
         await asyncio.get_running_loop().create_future()
     else:
         async with aclosing(_watch_leaders(address, session_timeout)) as leaders:
@@ -170,13 +171,12 @@ async def _resolve(address: HostPort) -> MasterInfo:
 
 
 def _prefer_ipv4(address_info: tuple[socket.AddressFamily, object, object, object, object]) -> bool:
+    """Sort key for the results of getaddrinfo. It is False for IPv4, which therefore comes first."""
     return address_info[0] != socket.AF_INET
 
 
 def ip_number(ip: str) -> int:
-    """Return the value for `MasterInfo.ip`: an IPv4 address as a number in network byte order, 0 for other
-    addresses.
-    """
+    """Return the value for `MasterInfo.ip`: an IPv4 address as a number in network byte order, or else 0."""
     try:
         return int.from_bytes(ipaddress.IPv4Address(ip).packed, sys.byteorder)
     except ValueError:

@@ -2,11 +2,11 @@
 
 Each candidate creates an ephemeral sequential node below a common path. The one with the lowest number leads.
 
-A leader that is cut off from ZooKeeper must step down before a successor can be elected. So it holds a lease, `valid`,
-which it measures with its own clock and which always ends before ZooKeeper can expire the session. Each successful
-check of the election renews the lease, and there are several checks per session timeout. While the lease lasts, no
-other master can take over, even if the connection breaks or this process freezes. The lead passes on earlier only if
-this process exits (see `release`).
+A leader that is cut off from ZooKeeper must step down before a successor can be elected. So it holds a lease (see
+`Election.valid`), which it measures with its own clock and which always ends before ZooKeeper can expire the session.
+Each successful check of the election renews the lease, and there are several checks per session timeout. While the
+lease lasts, no other master can take over, even if the connection breaks or this process freezes. The lead passes on
+earlier only if this process exits: a watchdog process (`SessionReleaser`) then closes its session.
 
 A leader also writes to its node in every check, because a ZooKeeper server that has lost its quorum still answers
 reads. A candidate is in one of three states:
@@ -43,7 +43,8 @@ CHECKS_PER_TIMEOUT = 4
 LEASE_FRACTION = 0.85
 """The length of the lease, as a fraction of the session timeout.
 
-It is less than 1 because ZooKeeper's servers report live sessions to their own leader only about once a second.
+It is less than 1 to leave a margin: ZooKeeper's servers report live sessions to ZooKeeper's own leader only about once
+a second, so a session may expire a little earlier than its client expects.
 """
 RETRY_SECONDS = 0.5
 RECONNECT_SECONDS = 2.0
@@ -103,6 +104,7 @@ class Election:
                 # Cleared before the check, so that a change during it causes another one.
                 self._check_due.clear()
                 pause = self._timeout / CHECKS_PER_TIMEOUT
+                # The session has a key (its id and password) only while it is connected.
                 if key := self.session.key:
                     self._releaser.register_session(key)
                     try:
@@ -155,13 +157,15 @@ class Election:
 
     async def _check(self) -> None:
         """Make sure that this master is a candidate, find the leader, and renew the lease."""
-        # ZooKeeper's timeout may already be running while an answer is on its way, so the lease counts from here.
+        # The lease counts from before the requests, because ZooKeeper's session timeout starts again when a request
+        # arrives, and not when we get its answer.
         started_at = monotonic()
 
         if self._node is None:
             await self.session.ensure(self.url.path)
         names = await self._list_candidates()
-        # The name alone proves nothing: if the path was recreated, another candidate may have the same number.
+        # Finding our node's name among them proves nothing: if the path was recreated, another candidate may have the
+        # same number. So the node's owner is checked too.
         if not await self._owns_node(names):
             self._node = await self._ensure_own_node(names)
             names = await self._list_candidates()

@@ -15,6 +15,7 @@ from kazoo.protocol.serialization import GetData, MultiHeader, Transaction, int_
 class MultiRead:
     """A request for the contents of several nodes. It has the interface that kazoo's connection expects of requests."""
 
+    # The operation code of `multiRead` in ZooKeeper's protocol.
     type = 22
 
     def __init__(self, paths: Sequence[str]) -> None:

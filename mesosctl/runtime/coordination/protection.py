@@ -50,14 +50,15 @@ class Protection:
     """Replaces the ACLs of the nodes below one path, and provides the ACL that new nodes there should get."""
 
     def __init__(self, session: ZooKeeperSession, path: str, election: str | None = None) -> None:
-        """`election` is the path of the candidates' nodes, if they are in a subtree of `path` instead of directly in
-        it.
+        """`election` is the parent of the candidates' nodes. Omit it if the candidates are directly below `path`.
 
-        In that case only `path` itself and the election stay readable for everybody, and all other nodes are hidden.
+        Without `election`, everybody may still read all nodes. With it, only `path` itself and the election's nodes
+        stay readable for everybody, and all other nodes are hidden.
         """
         self._session = session
         self._path = path
         self._election = election or path
+        # `session.acl` lets everybody read a node, whereas CREATOR_ALL_ACL gives access only to its creator.
         self._data_acl = CREATOR_ALL_ACL if election else session.acl
         self.acl: list[ACL] = session.acl if session.url.credentials is None else self._data_acl
         """The ACL for new nodes below the path, other than candidates."""
@@ -65,7 +66,7 @@ class Protection:
     async def check_if_needed(self) -> bool:
         """Return whether this client has credentials while the path is still open, and set `acl` accordingly.
 
-        New nodes are created open too, until `run` protects the path.
+        While the path is open, `acl` leaves new nodes open too. That lasts until `run` protects the path.
         """
         if self._session.url.credentials is None:
             return False

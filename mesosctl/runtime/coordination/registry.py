@@ -36,7 +36,10 @@ class TooLargeError(OSError):
 
 
 class Storage(Protocol):
-    """Used by one master, one call at a time: first `take_over`, then any number of `apply`."""
+    """The interface of a storage.
+
+    One master uses it, one call at a time: first `take_over`, then any number of `apply`.
+    """
 
     async def take_over(self) -> dict[str, bytes]:
         """Lock out all earlier masters, and return all stored values.
@@ -87,7 +90,10 @@ NAME = "registry"
 COMPACT_ABOVE_BYTES = 1 << 20
 
 _MARKER = b'{"format":'
-"""The start of a format marker. A line of changes cannot begin like this, because its values are strings."""
+"""The start of a format marker, with which a later release of the master would announce a new file format.
+
+A line of changes cannot be mistaken for a marker, because its values are strings.
+"""
 _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder(dict[str, bytes | None]).decode
 
@@ -154,7 +160,7 @@ class FileStorage:
         while (end := content.find(b"\n", length)) >= 0:
             changes = _parse_line(content[length:end])
             if changes is None:
-                # A crash can only damage the last line.
+                # A crash can only damage the last line. If more lines follow, the damage has another cause.
                 if content.find(b"\n", end + 1) >= 0:
                     raise OSError(f"The registry {self._path} is damaged at byte {length}")
                 break
@@ -169,6 +175,7 @@ class FileStorage:
         self._sync(self._file)
         if self._file.tell() > self._compact_above:
             self._compact()
+            # Compact again only when the file has more than doubled.
             self._compact_above = COMPACT_ABOVE_BYTES + 2 * self._file.tell()
 
     def _compact(self) -> None:

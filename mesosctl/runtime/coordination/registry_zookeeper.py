@@ -31,7 +31,9 @@ log = logging.getLogger(__name__)
 SHARDS = 64
 MAX_TRANSACTION_BYTES = 512 * 1024
 READS_AT_ONCE = 256
-"""How many nodes are read concurrently. With a few more unsent requests, kazoo would block the caller."""
+"""How many nodes are read concurrently. If a few more requests were waiting to be sent, kazoo would block the
+caller.
+"""
 NODES_PER_REQUEST = 64
 RETRY_SECONDS = 0.1
 MAX_LOSSES = 5
@@ -61,6 +63,7 @@ class ZooKeeperStorage:
         self._protection = Protection(session, path, election)
         self._protects_root = protects_root
         self._protecting: asyncio.Task[None] | None = None
+        # The version of the node `registry` as this master has left it. It changes when another master takes over.
         self._version = -1
         self._existing_paths: set[str] = set()
         """The paths of the value nodes that exist. A write must know whether to create a node or to set it."""
@@ -119,6 +122,7 @@ class ZooKeeperStorage:
         # A server before 3.6 drops the connection on `multiRead`. For only a few nodes, that risk is not worth it.
         read = self._read_together if len(paths) > READS_AT_ONCE else self._read_singly
         contents: list[bytes] = []
+        # Take the next paths that have not been read. After an error, these are the same ones again.
         while part := paths[len(contents) : len(contents) + READS_AT_ONCE]:
             try:
                 contents += await read(part)
@@ -151,8 +155,10 @@ class ZooKeeperStorage:
                 yield methodcaller("create", path, value, acl=self._protection.acl)
 
     async def _refresh_existing_paths(self, changes: Changes) -> None:
-        """Check again which of the changed keys have nodes. A transaction whose answer was lost may have been
-        applied.
+        """Check again which of the changed keys have nodes.
+
+        This is needed after a lost connection, because the transaction may have been applied although its answer was
+        lost.
         """
         for path in map(self._get_node_path, changes):
             while True:
@@ -206,6 +212,7 @@ def _split_changes(changes: Changes) -> Iterator[Changes]:
     part: dict[str, bytes | None] = {}
     size = 0
     for key, value in changes.items():
+        # Estimate the size of the operation, with room for the escaping of the key and for the path, ACL and headers.
         added = 2 * len(key) + len(value or b"") + 200
         if part and size + added > MAX_TRANSACTION_BYTES:
             yield part

@@ -29,8 +29,9 @@ MODULE = "mesosctl.runtime.coordination.release"
 TIMEOUT_SECONDS = 10
 """How long the watchdog tries to reach ZooKeeper. systemd restarts the candidate only when the watchdog is done."""
 
-# The watchdog is a shell because that costs almost no memory or startup time while it waits. It ignores SIGTERM, which
-# systemd sends as soon as the candidate is gone. `printf` is a builtin, so the password appears in no process list.
+# The watchdog reads lines until the pipe closes, and passes the last one to the command in its arguments. It is a shell
+# because that costs almost no memory or startup time while it waits. It ignores SIGTERM, which systemd sends as soon as
+# the candidate is gone. `printf` is a builtin, so the password appears in no process list.
 _WAIT_THEN_RUN = """trap '' HUP INT TERM
 last=
 while read -r line; do last=$line; done
@@ -79,6 +80,7 @@ class SessionReleaser:
 
 def _start_shell() -> subprocess.Popen[bytes]:
     """Start the watchdog shell. Raises OSError."""
+    # Both -I and -P keep Python from importing modules from the working directory.
     release = [sys.executable, "-I" if sys.flags.isolated else "-P", "-m", MODULE]
     command = ["/bin/sh", "-c", _WAIT_THEN_RUN, "release-session", *release]
     return subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0, start_new_session=True)

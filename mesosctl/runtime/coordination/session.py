@@ -144,14 +144,15 @@ class SessionKey(msgspec.Struct, frozen=True):
 
 
 def new_client(url: ZooKeeperUrl, timeout: float, resume: SessionKey | None = None) -> Any:
-    """Return a kazoo client that has not been started. Raises ValueError if the environment's TLS settings are
-    wrong.
+    """Return a kazoo client that has not been started. With `resume`, it takes over that existing session.
+
+    Raises ValueError if the TLS settings in the environment are wrong.
     """
     from kazoo.client import KazooClient  # slow to import, and many programs do not use ZooKeeper
     from kazoo.retry import KazooRetry
 
-    # kazoo waits for a server's first answer for the timeout divided by the number of hosts in its list. Repeating the
-    # servers in the list shortens that wait.
+    # kazoo divides the timeout by the number of hosts in its list, and waits that long for a server's first answer.
+    # Repeating the servers in the list shortens that wait.
     servers = url.servers.split(",")
     attempts = servers * math.ceil(_ATTEMPTS_PER_TIMEOUT / len(servers))
     return KazooClient(
@@ -173,11 +174,12 @@ class ZooKeeperSession:
     """
 
     def __init__(self, url: ZooKeeperUrl, timeout: float, changed: Callable[[], None]) -> None:
-        """`timeout` is the session timeout in seconds. Raises ValueError if the environment's TLS settings are
-        wrong.
+        """`timeout` is the session timeout in seconds.
+
+        Raises ValueError if the TLS settings in the environment are wrong.
         """
         self.url = url
-        """Includes the password."""
+        """The address of ZooKeeper. It includes the password."""
         self._changed = changed
         self._loop = asyncio.get_running_loop()
         self.acl = _choose_default_acl(url)
@@ -210,6 +212,7 @@ class ZooKeeperSession:
     @property
     def key(self) -> SessionKey | None:
         """The session's id and password, or None while there is no connection."""
+        # kazoo's `client_id` is the pair of session id and password. The id 0 means that there is no session.
         client_id = self._client.client_id
         return SessionKey(*client_id) if client_id and client_id[0] else None
 
@@ -252,8 +255,9 @@ class ZooKeeperSession:
         ephemeral: bool = False,
         sequence: bool = False,
     ) -> str:
-        """Create a node and return its path. `acl` defaults to the session's. Raises NodeExistsError and
-        NoNodeError.
+        """Create a node and return its path.
+
+        `acl` defaults to the session's. Raises NodeExistsError and NoNodeError.
         """
         created_path: str = await self._wait(
             self._client.create_async(path, value, acl=acl or self.acl, ephemeral=ephemeral, sequence=sequence)
@@ -323,6 +327,7 @@ class ZooKeeperSession:
             if not self._loop.is_closed():
                 self._loop.call_soon_threadsafe(settle)
 
+        # kazoo calls this in one of its own threads when the result is ready.
         result.rawlink(hand_over)
         return await future
 
