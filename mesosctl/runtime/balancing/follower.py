@@ -170,11 +170,11 @@ class MarathonFollower(ABC):
                     pause = NEXT_ANSWER_SECONDS
 
     def _create_session(self, access: MarathonAccess) -> aiohttp.ClientSession:
-        login = {"Authorization": f"Basic {b64encode(access.login.encode()).decode()}"} if access.login else {}
+        headers = {"Authorization": f"Basic {b64encode(access.login.encode()).decode()}"} if access.login else {}
         connector = aiohttp.TCPConnector(ssl=client_tls.create_context(ca_pem=access.authorities))
         tracing = aiohttp.TraceConfig()
         tracing.on_request_end.append(self._note_leader)
-        return aiohttp.ClientSession(connector=connector, headers=login, timeout=_TIMEOUT, trace_configs=[tracing])
+        return aiohttp.ClientSession(connector=connector, headers=headers, timeout=_TIMEOUT, trace_configs=[tracing])
 
     async def _note_leader(
         self, session: aiohttp.ClientSession, context: object, request: aiohttp.TraceRequestEndParams

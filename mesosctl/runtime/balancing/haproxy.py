@@ -59,7 +59,9 @@ def render_connection_limit() -> str:
     By default, HAProxy reserves a descriptor for the health check of every `server` line, although few checks run at a
     time. With more apps, it would then allow fewer connections, and finally refuse to start.
     """
-    descriptors = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], _MAX_DESCRIPTORS)
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    descriptors = min(hard_limit, _MAX_DESCRIPTORS)
+    # Each connection needs two descriptors, so this leaves a fifth of them for health checks and everything else.
     return f"  maxconn {descriptors * 2 // 5}\n  no strict-limits"
 
 
@@ -180,12 +182,12 @@ class Haproxy:
             if not new_workers and processes.reloads > before.reloads:
                 raise HaproxyError(_NOT_LOADED)
 
+            # Ask the worker's own socket who answers there, and then check that the master can reach that worker too.
             worker = _parse_pid(await self._send_command(_WORKER, "show info", _PROBE_SECONDS)) if new_workers else None
-            if (
-                worker in new_workers
-                and _parse_pid(await self._send_command(_MASTER, f"@!{worker} show info")) == worker
-            ):
-                return worker
+            if worker in new_workers:
+                info_through_master = await self._send_command(_MASTER, f"@!{worker} show info")
+                if _parse_pid(info_through_master) == worker:
+                    return worker
 
     async def _wait_for_master(self) -> _Processes:
         """Wait until the master answers, and return its process list. Raises HaproxyError if it has exited."""
@@ -199,9 +201,12 @@ class Haproxy:
         """Ask the master for its process list. Return None while it is starting or reloading."""
         table = await self._send_command(_MASTER, "show proc") or ""
         master = _MASTER_LINE.search(table)
-        if not (master and self._process and int(master[1]) == self._process.pid):
+        if not master or not self._process:
             return None
-        return _Processes(int(master[2]), [int(pid) for pid in re.findall(r"(?m)^(\d+) +worker", table)])
+        master_pid, reloads = map(int, master.groups())
+        if master_pid != self._process.pid:
+            return None
+        return _Processes(reloads, workers=[int(pid) for pid in re.findall(r"(?m)^(\d+) +worker", table)])
 
     async def _send_command(self, socket_name: str, line: str, seconds: float = 10) -> str | None:
         """Send a line to the master's or the worker's socket. Return the reply, or None if none comes in time."""

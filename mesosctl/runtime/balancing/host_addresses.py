@@ -28,7 +28,7 @@ class HostAddresses(NamedTuple):
 async def look_up_host(name: str, own_address: str = "") -> HostAddresses:
     """Resolve a host's name. Raises OSError and ValueError. For `own_address`, see `choose_address`."""
     answers = await asyncio.get_running_loop().getaddrinfo(name, None, type=socket.SOCK_STREAM)
-    return choose_address((str(destination[0]) for *_, destination in answers), own_address)
+    return choose_address((str(socket_address[0]) for *_, socket_address in answers), own_address)
 
 
 def choose_address(resolved: Iterable[str], own_address: str = "") -> HostAddresses:

@@ -11,7 +11,9 @@ from collections.abc import Collection, Sequence
 from mesosctl.runtime.balancing.backends import ProxyBackend, ServerSlot
 from mesosctl.shared.marathon_model.ingress import IngressRoute
 
-_FEWEST_SLOTS, _MOST_SPARE_SLOTS = 8, 256
+_FEWEST_SLOTS = 8
+_MOST_SPARE_SLOTS = 256
+"""A backend grows in advance, for tasks that do not exist yet, only up to this number of slots."""
 
 
 def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[ServerSlot, ...]:
@@ -24,15 +26,17 @@ def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[Se
     room for twice the app's instances (within a limit), so that a rolling upgrade needs no reload.
     """
     addresses = {(upstream.host, upstream.port) for upstream in route.upstreams}
+    needed_size = max(len(addresses), min(2 * route.instances, _MOST_SPARE_SLOTS))
     size = len(present) or _FEWEST_SLOTS
-    while size < max(len(addresses), min(2 * route.instances, _MOST_SPARE_SLOTS)):
+    while size < needed_size:
         size *= 2
     if size == len(present) and addresses == set(filter(None, present)):
         return tuple(present)
 
+    # Append the additional slots. Each slot without a current task then takes the next new address, or becomes free.
     new_addresses = iter(sorted(addresses.difference(present)))
-    widened = (*present, *[None] * (size - len(present)))
-    return tuple(slot if slot in addresses else next(new_addresses, None) for slot in widened)
+    added_slots = [None] * (size - len(present))
+    return tuple(slot if slot in addresses else next(new_addresses, None) for slot in (*present, *added_slots))
 
 
 def build_slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:
@@ -47,7 +51,8 @@ def build_slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str
     for number, (before, after) in enumerate(zip(old.slots, new.slots, strict=False)):
         server = f"set server {new.name}/s{number}"
         if after and after != before:
-            additions += [f"{server} addr {after[0]} port {after[1]}", f"{server} state ready", f"{server} health up"]
+            host, port = after
+            additions += [f"{server} addr {host} port {port}", f"{server} state ready", f"{server} health up"]
         elif before and not after:
             removals.append(f"{server} state maint")
     return additions + removals

@@ -88,14 +88,12 @@ async def read_leader(session: ZooKeeperSession, path: str, *, watch: bool) -> M
 
 def sort_candidates(names: list[str]) -> list[str]:
     """Return those of the child nodes `names` that are candidates, in order of their numbers. The first one leads."""
-    numbered = [(name.removeprefix(LABEL), name) for name in names if name.startswith(LABEL)]
-    return [
-        name for number, name in sorted((pair for pair in numbered if pair[0].isdecimal()), key=_get_sequence_number)
-    ]
+    candidates = [name for name in names if name.startswith(LABEL) and name.removeprefix(LABEL).isdecimal()]
+    return sorted(candidates, key=_get_sequence_number)
 
 
-def _get_sequence_number(numbered: tuple[str, str]) -> int:
-    return int(numbered[0])
+def _get_sequence_number(candidate: str) -> int:
+    return int(candidate.removeprefix(LABEL))
 
 
 async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[MasterInfo | None, None]:
@@ -122,19 +120,23 @@ async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGene
                 leader = last_leader
                 loop.call_later(RETRY_SECONDS, changed.set)
 
-            # The loop sleeps for as long as a connection lasts, so `was_connected` means that it was up until just now.
+            # While the session is connected, the loop sleeps until something changes. So if it was connected in the
+            # previous round, the connection was up until just now.
             if session.connected or was_connected:
                 last_connected_at = loop.time()
             was_connected = session.connected
             seconds_left = last_connected_at + session_timeout - loop.time()
-            if seconds_left <= 0:
+            has_timed_out = seconds_left <= 0
+            if has_timed_out:
                 leader = None
 
             is_new = leader != last_leader or not has_yielded
-            if is_new and (session.connected or seconds_left <= 0):
+            if is_new and (session.connected or has_timed_out):
                 last_leader, has_yielded = leader, True
                 yield leader
-            await _wait(changed, None if session.connected or seconds_left <= 0 else seconds_left)
+
+            # During a loss of connection, also wake up when the last known leader stops being valid.
+            await _wait(changed, None if session.connected or has_timed_out else seconds_left)
     finally:
         await session.close()
 
@@ -159,7 +161,8 @@ async def _resolve(address: HostPort) -> MasterInfo:
             log.warning("Cannot look up the master %s: %s", address, error)
             await asyncio.sleep(RETRY_SECONDS)
 
-    ip = str(min(address_infos, key=_prefer_ipv4)[4][0])
+    *_, socket_address = min(address_infos, key=_prefer_ipv4)
+    ip = str(socket_address[0])
     return MasterInfo(
         id="",
         ip=ip_number(ip),

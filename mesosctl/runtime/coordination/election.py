@@ -128,20 +128,22 @@ class Election:
                 if not self.valid:
                     self._publish_result(None, leads=False)
 
-                # Wake up no later than the end of the lease, to step down in time.
-                await self._wait_until_due(min(pause, max(0.0, self._valid_until - monotonic()) or pause))
+                # If there is a lease, wake up no later than at its end, to step down in time.
+                lease_seconds_left = self._valid_until - monotonic()
+                if lease_seconds_left > 0:
+                    pause = min(pause, lease_seconds_left)
+                await self._wait_until_due(pause)
         finally:
             has_lease = self.valid
             # Give up the lease first, because another master leads as soon as the session is closed.
             self._valid_until = 0.0
             try:
-                await self._leave(has_place=has_lease)
+                await self._leave(wait_for_connection=has_lease)
             finally:
                 self._releaser.dismiss()
 
-    async def _leave(self, *, has_place: bool) -> None:
-        """Close the session. With `has_place`, which means that the lease still held, first wait briefly for a
-        connection.
+    async def _leave(self, *, wait_for_connection: bool) -> None:
+        """Close the session. With `wait_for_connection`, first wait briefly until it is connected.
 
         Closing needs a connection, and a candidate that is restarted right after ZooKeeper may not have reconnected
         yet. If the session is left open, the successor has to wait for the whole session timeout.
@@ -149,7 +151,7 @@ class Election:
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(RECONNECT_SECONDS):
-                    while has_place and not self.session.connected:
+                    while wait_for_connection and not self.session.connected:
                         self._check_due.clear()
                         await self._check_due.wait()
         finally:

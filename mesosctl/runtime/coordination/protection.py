@@ -119,7 +119,11 @@ class Protection:
         done_names: set[str] = set()
         is_protected = False
         try:
-            while (new_names := sorted(set(await self._session.children(path)) - done_names)) or not is_protected:
+            while True:
+                new_names = sorted(set(await self._session.children(path)) - done_names)
+                if is_protected and not new_names:
+                    return
+
                 children = [(f"{path}/{name}", self._choose_child_acl(path, name)) for name in new_names]
                 for start in range(0, len(children), CONCURRENT_CHANGES):
                     await asyncio.gather(

@@ -152,21 +152,22 @@ class FileStorage:
     def _read(self) -> int:
         """Load all complete lines into memory, and return the file's length up to their end."""
         content = self._path.read_bytes() if self._path.exists() else b""
-        marker = content.partition(b"\n")[0].partition(b" ")[2]
+        first_line = content.partition(b"\n")[0]
+        _checksum, _, marker = first_line.partition(b" ")
         if marker.startswith(_MARKER):
             raise UnknownFormatError(str(self._path), marker)
 
-        length = 0
-        while (end := content.find(b"\n", length)) >= 0:
-            changes = _parse_line(content[length:end])
+        complete_length = 0
+        while (end := content.find(b"\n", complete_length)) >= 0:
+            changes = _parse_line(content[complete_length:end])
             if changes is None:
                 # A crash can only damage the last line. If more lines follow, the damage has another cause.
                 if content.find(b"\n", end + 1) >= 0:
-                    raise OSError(f"The registry {self._path} is damaged at byte {length}")
+                    raise OSError(f"The registry {self._path} is damaged at byte {complete_length}")
                 break
             apply_changes(self._values, changes)
-            length = end + 1
-        return length
+            complete_length = end + 1
+        return complete_length
 
     def _append(self, changes: Changes) -> None:
         assert self._file is not None  # `take_over` has opened it

@@ -79,9 +79,9 @@ class ZooKeeperStorage:
 
         await self._session.ensure(self._root, self._protection.acl)
         content, state = await self._session.get(self._root)
-        number = read_counter(content, f"The ZooKeeper node {self._root}") + 1
+        takeover_count = read_counter(content, f"The ZooKeeper node {self._root}") + 1
         self._version = state.version + 1
-        await self._commit([methodcaller("set_data", self._root, b"%d" % number, version=state.version)])
+        await self._commit([methodcaller("set_data", self._root, b"%d" % takeover_count, version=state.version)])
 
         await self._make_shards()
         shards = await asyncio.gather(*map(self._list_shard, range(SHARDS)))
@@ -111,7 +111,11 @@ class ZooKeeperStorage:
                     await asyncio.sleep(RETRY_SECONDS)
 
             for key, value in part.items():
-                (self._existing_paths.discard if value is None else self._existing_paths.add)(self._get_node_path(key))
+                path = self._get_node_path(key)
+                if value is None:
+                    self._existing_paths.discard(path)
+                else:
+                    self._existing_paths.add(path)
 
     async def close(self) -> None:
         if self._protecting:
@@ -167,7 +171,10 @@ class ZooKeeperStorage:
                     break
                 except ConnectionLoss:
                     await asyncio.sleep(RETRY_SECONDS)
-            (self._existing_paths.discard if stat is None else self._existing_paths.add)(path)
+            if stat is None:
+                self._existing_paths.discard(path)
+            else:
+                self._existing_paths.add(path)
 
     async def _commit(self, operations: Iterable[Operation]) -> None:
         """Run operations as one transaction. The first must check the version of the node `registry`.
@@ -213,11 +220,11 @@ def _split_changes(changes: Changes) -> Iterator[Changes]:
     size = 0
     for key, value in changes.items():
         # Estimate the size of the operation, with room for the escaping of the key and for the path, ACL and headers.
-        added = 2 * len(key) + len(value or b"") + 200
-        if part and size + added > MAX_TRANSACTION_BYTES:
+        operation_size = 2 * len(key) + len(value or b"") + 200
+        if part and size + operation_size > MAX_TRANSACTION_BYTES:
             yield part
             part, size = {}, 0
         part[key] = value
-        size += added
+        size += operation_size
     if part:
         yield part

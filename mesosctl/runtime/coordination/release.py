@@ -90,9 +90,11 @@ def _release(orphan: _Orphan) -> str:
     """Resume and close a session, and return a message about the outcome. Blocks while ZooKeeper is unreachable."""
     client = new_client(orphan.url, TIMEOUT_SECONDS, resume=orphan.key)
     client.start_async().wait()
-    resumed = client.client_id
+    # If the session has already ended, the client gets a new one, with another id.
+    id_and_password = client.client_id
     client.stop()
-    outcome = "was closed" if resumed and resumed[0] == orphan.key.id else "had already ended"
+    was_resumed = id_and_password and id_and_password[0] == orphan.key.id
+    outcome = "was closed" if was_resumed else "had already ended"
     return f"The ZooKeeper session {orphan.key.id:#x} of the exited process {outcome}"
 
 

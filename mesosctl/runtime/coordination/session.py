@@ -154,12 +154,12 @@ def new_client(url: ZooKeeperUrl, timeout: float, resume: SessionKey | None = No
     # kazoo divides the timeout by the number of hosts in its list, and waits that long for a server's first answer.
     # Repeating the servers in the list shortens that wait.
     servers = url.servers.split(",")
-    attempts = servers * math.ceil(_ATTEMPTS_PER_TIMEOUT / len(servers))
+    repeated_servers = servers * math.ceil(_ATTEMPTS_PER_TIMEOUT / len(servers))
     return KazooClient(
-        hosts=",".join(attempts),
+        hosts=",".join(repeated_servers),
         timeout=timeout,
         client_id=(resume.id, resume.password) if resume else None,
-        handler=_make_handler(timeout / len(attempts), tls.load_zookeeper_tls(os.environ)),
+        handler=_make_handler(timeout / len(repeated_servers), tls.load_zookeeper_tls(os.environ)),
         default_acl=_choose_default_acl(url),
         auth_data=[("digest", login) for login in url.logins],
         connection_retry=KazooRetry(**_RETRY_DELAYS),
