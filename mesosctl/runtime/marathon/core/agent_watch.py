@@ -1,11 +1,11 @@
 """Tracks what Marathon knows about the agents that run its instances.
 
-`AgentWatch` copies each agent's current host name, fault domain and attributes into its instances. It also notices when
-the host of an unreachable instance comes back as a new agent, and when an agent is absent.
+`AgentWatch` copies each agent's current host name, fault domain and attributes into the instances on that agent. It
+also notices when the host of an unreachable instance comes back as a new agent, and when an agent is absent.
 
-After a master failover, the new master reports nothing about an agent's tasks until the agent registers again, or is
-given up ten minutes later. In between, the agent is *absent*. Its tasks may well be running, so they are neither
-replaced nor taken out of the ingress, but an app's diagnosis does not count them as running.
+After a master failover, the new master reports nothing about an agent's tasks until the agent registers again, or until
+the master gives up on the agent ten minutes later. In between, the agent is *absent*. Its tasks may well be running, so
+they are neither replaced nor taken out of the load balancer. But an app's status does not count them as running.
 """
 
 from __future__ import annotations
@@ -41,18 +41,21 @@ class AgentWatch:
         self._effects = effects
         self._instances = instances
         self._sight = sight
+        """Tests whether Marathon can reach a host, by connecting to its agent's port. It is told these ports."""
 
         self._unanswered: dict[str, str | None] = {}
         """The ids of the tasks for which the current master has sent no status yet, each with its agent's id."""
         self._rounds = 0
         """How often the current master has been asked again about the unanswered tasks."""
         self._informed_at: float | None = None
-        """When Marathon subscribed or, if later, last got the first status of a task. None while it is disconnected."""
+        """When Marathon subscribed, or when it last got an answer about an unanswered task. None while disconnected."""
         self._timer: Timer | None = None
         self._pending_descriptions: dict[str, AgentInfo] = {}
         """The agent descriptions that wait to be applied to the instances, by agent id."""
         self._superseded_agent_ids: set[str] = set()
-        """The ids of unreachable agents with volumes whose hosts have made an offer under another id."""
+        """The ids of superseded agents: each is unreachable and has volumes, and its host now makes offers under a new
+        id.
+        """
 
     def on_connected(self) -> None:
         """Start waiting for a status of every task, now that Marathon has subscribed to a master."""
@@ -120,7 +123,10 @@ class AgentWatch:
             self._timer = self._clock.after(ASK_SECONDS, self._ask_again)
 
     def _update_instances(self) -> None:
-        """Apply the collected agent descriptions to all instances and to their spare reservations."""
+        """Apply the collected agent descriptions to all instances.
+
+        An instance whose volumes are being moved has a `spare`, a reservation on a second agent, which is updated too.
+        """
         changed = []
         for instance in self._instances.all():
             agent = instance.agent and self._apply_description(instance.agent)

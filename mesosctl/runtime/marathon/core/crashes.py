@@ -3,6 +3,9 @@
 An instance is one copy of an app, and gets a new task after each crash. A *crash* is a task that exits although it
 should run, fails to launch, or is killed as unhealthy. Consecutive crashes form a *series* (`CrashSeries`). The series
 is stored as a part of the instance, which is written after each crash anyway.
+
+A series belongs to one `configuration` of the app. That is the `config_version`: the time of the last change to
+anything but the number of instances.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ STABLE_SECONDS = 600.0
 _SETTLE_SECONDS = 10.0
 """To count as recovered, a task must run twice as long as the last crashed one, plus this margin."""
 _DOCKER_FAILED = 125
-"""The exit status of `docker run`, and so of a task of Apache Mesos, when the Docker engine restarts."""
+"""The exit status of `docker run` when the Docker engine restarts. Apache Mesos reports it as the task's status."""
 _MOST_CHARACTERS = 300
 """How much of a status message is kept."""
 _EXIT_STATUS = re.compile(r"exited with status (\d+)")
@@ -63,8 +66,8 @@ class Crashes:
                 self.record_crash(instance, kind, task.status.message or task.status.state.value, task)
                 return
 
-        # This was no crash. Forget a series from which the instance had recovered: otherwise it would count against the
-        # next task, until that had run long enough too.
+        # This was no crash. If the instance had recovered from its series, forget the series. Otherwise the next task
+        # would count as still failing until it had also run long enough.
         if self.find_ongoing_series(instance, instance.app, healthy=None) is None:
             self.forget(instance)
 
@@ -98,6 +101,7 @@ class Crashes:
             lasted=lasted,
             configuration=configuration,
             exceeded_mem=_find_exceeded_mem_limit(instance.app, task),
+            # Whether the series has had several kinds of crash, and whether this crash differs from the previous one.
             is_mixed=previous is not None and (previous.is_mixed or previous.kind is not kind),
             is_new_cause=previous is not None and (previous.kind, previous.exit_status) != (kind, exit_status),
         )
@@ -136,7 +140,8 @@ class Crashes:
         if series.is_new_cause and (healthy or not app.checked):
             return None
 
-        # The time between two restarts of Docker says nothing about how long the app can run.
+        # `series.lasted` is how long the last crashed task ran. If a restart of Docker ended that task, this time says
+        # nothing about how long the app can run.
         lasted = 0.0 if series.exit_status == _DOCKER_FAILED else series.lasted
         seconds_to_recover = min(2 * lasted + _SETTLE_SECONDS, STABLE_SECONDS)
         return series if self._instances.age(instance.task) < seconds_to_recover else None
@@ -190,6 +195,7 @@ def _find_exceeded_mem_limit(app: RunSpec, task: InstanceTask) -> float | None:
 
 def _classify_crash(task: InstanceTask, status: TaskStatus) -> CrashKind | None:
     """Return the kind of crash that the task's final status reports, or None if it is not a crash."""
+    # The task is not to blame if its host was shutting down, or if it could not start because Docker is down.
     if is_host_stopping(status) or docker_down.marks_status(status):
         return None
     if task.condition is Condition.KILLED:

@@ -5,8 +5,8 @@ from one version of that tree to the next. `plan` orders the steps as the origin
 were removed; create the new ones, without instances; then scale and restart apps, dependencies first.
 
 `Deployments` walks through the steps. The actions of a step begin together, and the next step begins when all of them
-are done. After a failover, the new leader repeats all steps, and those that were already done finish at once.
-A deployment passes through these states:
+are done. An app's "turn" is the step that has an action for it. After a failover, the new leader repeats all steps, and
+those that were already done finish at once. A deployment passes through these states:
 
     added      its apps are locked while it is being stored
     step n     the apps of the step are busy until the reconciler reports each of them with `on_app_done`
@@ -17,8 +17,8 @@ Invariants:
 - An app is locked by at most one deployment. A forced change cancels the other deployments first.
 - The tree holds the deployment's target from the start. Only the lock keeps an app from changing before its
   dependencies: while an app is locked, `desired_state` is used instead of its definition in the tree.
-- A deployment launches and kills nothing itself. It only states which instances each app should have, so a step can be
-  repeated, and its progress need not be stored.
+- A deployment launches and kills nothing itself. It only states which instances each app should have, and the
+  reconciler makes that true. So a step can be repeated, and its progress need not be stored.
 - The first step begins only when the deployment is stored. Otherwise tasks could be killed for a change that the next
   leader has never heard of.
 """
@@ -85,8 +85,8 @@ def plan(
 ) -> Deployment:
     """Return the deployment that leads from the tree `original` to the tree `target`.
 
-    `stale` tells whether an app still has instances of other configurations. `kills` maps app ids to the ids of
-    instances that are to be killed first.
+    `stale` tells whether an app still has instances that run another configuration than the given definition. `kills`
+    maps app ids to the ids of instances that are to be killed first.
     """
     before, after = collect_run_specs(original), collect_run_specs(target)
     steps = [
@@ -99,6 +99,7 @@ def plan(
         for id, (old, new) in find_touched_specs(original, target).items()
         if new
     }
+    # Each step has apps that do not depend on each other.
     for independent_ids in dependency_order(target):
         steps.append(
             [_make_action(name, after[id]) for id in independent_ids if id in changes and (name := changes[id])]
@@ -124,7 +125,7 @@ def _choose_action_name(before: RunSpec | None, after: RunSpec, stale: Callable[
         return "ScaleApplication"
     if before == after:
         return None
-    # A cancelled upgrade can leave instances of another configuration. Mere scaling would keep them.
+    # A cancelled upgrade can leave instances of another configuration (`stale`). Mere scaling would keep them.
     if config_version(before) != config_version(after) or stale(after):
         return "RestartApplication"
     return "ScaleApplication" if before.instances != after.instances else None
@@ -133,7 +134,7 @@ def _choose_action_name(before: RunSpec | None, after: RunSpec, stale: Callable[
 def revert_deployment(root: Group, deployment: Deployment, existing: Callable[[RunSpec], VolumeSizes]) -> Group:
     """Return the tree `root` with the changes of a deployment undone.
 
-    Groups that the deployment created are removed if they are empty. Volumes that it enlarged or added are kept;
+    Groups that the deployment created are removed if they are empty. Volumes that it enlarged or added are kept.
     `existing` returns the sizes of the volumes that an app's instances have.
     """
     before = collect_run_specs(deployment.original)
@@ -146,7 +147,8 @@ def revert_deployment(root: Group, deployment: Deployment, existing: Callable[[R
     # Revert only this deployment's apps. Restoring its whole original tree would undo later changes to other apps.
     for app_id in deployment.affected:
         earlier, present = before.get(app_id), find_spec(root, app_id)
-        # Volumes cannot shrink or be dropped, so the earlier definition alone could be refused.
+        # A resident app has persistent volumes. They cannot shrink or be dropped, so the earlier definition could be
+        # refused unless it gets the present volumes.
         if earlier and present and present.resident:
             earlier = with_kept_volumes(earlier, present, existing(present))
         root = put(root, earlier) if earlier else remove(root, app_id)
@@ -183,6 +185,7 @@ class _Run:
         self.busy: set[str] = set()
         """The ids of the apps in the current step that are not done yet."""
         self.before = _find_specs(deployment.original, self.affected)
+        """The definitions of the affected apps before the deployment, by id. `after` has those of its target."""
         self.after = _find_specs(deployment.target, self.affected)
         self.begun: dict[str, str] = {}
         """The name of the latest action that has begun for each app, by app id."""
@@ -288,8 +291,9 @@ class Deployments:
             case "StopApplication" if before:
                 return DesiredState(before, 0, remove=True)
 
-        # A new app gets no instance before its dependencies are up. After a failover it may already have some, and
-        # repeating the first steps must not kill them.
+        # This is a new app whose turn to be scaled up has not come. It gets no instance before its dependencies are up.
+        # After a failover it may already have some instances, and repeating the first steps must not kill them
+        # (`keep`).
         return DesiredState(_pick_existing_spec(before, after), 0, keep=True)
 
     def on_app_done(self, app_id: str) -> None:
@@ -340,8 +344,9 @@ class Deployments:
 def _compute_state_before_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
     """Return the desired state of an existing app whose step has not begun.
 
-    The app keeps its instances, but gets no new ones that the deployment would only take away again. This matters in a
-    rollback: `before` is then the failed release, which may never have reached this app.
+    The app keeps its instances, but gets no new ones that the deployment would only take away again. In a rollback,
+    `before` is the failed release, which may never have reached this app. So any instance that is launched meanwhile
+    gets the older definition, `after`.
     """
     if after is None:
         return DesiredState(before, 0, keep=True)

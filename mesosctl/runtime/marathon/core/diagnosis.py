@@ -3,9 +3,18 @@
 This is the only place where a `Diagnosis` is computed. Commands, the web UI and metrics only display it. `Diagnoser`
 reads it from the other parts of Marathon's core: crashes, declined offers, health checks and the current deployment.
 
-An instance is *active* if it should run and has not been replaced as unreachable under the default strategy (see
-`fallbacks.py`). It is *new* if it runs the app's current configuration, and *old* otherwise. An `Obstacle` is the
-reason why an instance cannot be launched.
+Words used here:
+
+    fallback   an unreachable instance that Marathon has replaced, but remembers because it may still be serving
+    active     an instance that should run, and is not a fallback
+    new, old   an instance is new if it runs the app's current configuration, and old otherwise
+    obstacle   the reason why an instance cannot be launched
+    absent     an agent that has not registered with the new master since a failover
+    held       kept stopped on purpose, as during a backup
+    turn       an app's part in the deployment that locks it
+    symptom    something that is wrong with an app, with how long it has lasted
+    unserved   running, but clients cannot reach it at its URL or its virtual IP address (VIP)
+    checked    `app.checked` means that the app has health checks
 """
 
 from __future__ import annotations
@@ -67,14 +76,14 @@ class _Cause(NamedTuple):
 
 
 class _Failing(NamedTuple):
-    """The findings about an app's instances that keep crashing."""
+    """What is known about an app's instances that keep crashing."""
 
     cause: _Cause
     details: FailingInstances
 
 
 class _Unplaced(NamedTuple):
-    """The findings about an app's instances that wait for an agent to run on."""
+    """What is known about an app's instances that wait for an agent to run on."""
 
     obstacle: Obstacle
     details: WaitingInstances
@@ -217,6 +226,7 @@ class Diagnoser:
 
         if turn.waits_for:
             step = _NextStep(WaitsFor.OTHER_APPS, f"waiting for {_join_names(sorted(turn.waits_for))}")
+        # `current` means that the app's current configuration crashes, and not only an old one.
         elif failing and failing.details.current:
             step = _NextStep(WaitsFor.CRASHES, failing.cause.message)
         elif waiting:
@@ -268,6 +278,7 @@ class Diagnoser:
         if leaving and not pending:
             noun = "instance" if leaving == 1 else "instances"
             return _NextStep(WaitsFor.SHUTDOWN, f"waiting for {leaving} {noun} to stop")
+        # An instance with volumes is lacking if its reserved resources must first grow to fit the new definition.
         if any(self._launcher.resizer.is_lacking(instance) for instance in instances if instance.task):
             return _NextStep(WaitsFor.LAUNCH, "reserving more resources")
         return _NextStep(WaitsFor.LAUNCH, "waiting for instances to start")
@@ -284,7 +295,7 @@ class Diagnoser:
         """Summarize the crashes from which active instances have not recovered. Return None if there are none.
 
         `current_app` is the app's current definition. If instances of that configuration crash, the crashes of old
-        instances are left out.
+        instances are ignored. A "series" is the consecutive crashes of one instance.
         """
         ongoing_series, delay = [], 0.0
         for instance in active:
@@ -347,7 +358,7 @@ class Diagnoser:
             return None
 
         waiting = [*queued, *lost]
-        # An instance with a volume, or else an unreachable one, waits for one particular agent.
+        # Instances with volumes each wait for one particular agent. If there are none, the unreachable instances do.
         bound = [instance for instance in waiting if instance.reservation] or lost
         hosts = _list_hosts(bound)
         if not connected:
@@ -355,7 +366,7 @@ class Diagnoser:
         elif refusal:
             blocked, hosts = refusal, ()
         elif reinstalled_hosts := _list_hosts(list(filter(self._agents.has_successor, bound))):
-            # Unlike an unreachable agent, such a host is not worth waiting for.
+            # The host was reinstalled and has a new agent. Unlike an unreachable agent, it is not worth waiting for.
             message = f"its volume was on {_join_names(reinstalled_hosts)}, which came back as a new agent without it"
             blocked, hosts = Obstacle("volume", message), reinstalled_hosts
         elif bound:
@@ -380,7 +391,8 @@ class Diagnoser:
     def _explain_lost_hosts(self, app: RunSpec, active: Sequence[Instance], blocked: Obstacle) -> Obstacle:
         """Return the obstacle, reworded if the waiting instances are replacements for tasks on unreachable hosts."""
         fallbacks = filter(is_fallback, self._instances.list_by_app(app.id))
-        # The obstacle of a release may lie in its new definition, so the tasks of an earlier one do not explain it.
+        # After a change of configuration, the obstacle may lie in the new definition. So only the unreachable tasks of
+        # the current configuration can explain it.
         lost = [instance for instance in fallbacks if config_version(instance.app) == config_version(app)]
         if not (hosts := _list_hosts(lost)):
             return blocked
@@ -391,6 +403,7 @@ class Diagnoser:
             message = f"it was sent to {_join_names(hosts)}, which {is_} unreachable"
         else:
             message += "; its task may still be running there"
+        # Clients are still sent to an unreachable task if no reachable instance is ready.
         if any(map(self._may_serve, lost)) and not any(map(self._ready, filter(self._is_running, active))):
             message += ", and is still used"
 
@@ -444,6 +457,7 @@ class Diagnoser:
     def _find_refusal_to_launch(self, queued: Sequence[Instance]) -> Obstacle | None:
         """Return why Marathon itself refuses to launch these instances whatever the agents offer, or None."""
         spec = self._definition(queued[0])
+        # An app is set aside if its definition is defective or causes exceptions.
         if reason := self._launcher.set_aside_reason(spec):
             return Obstacle("set-aside", reason)
         if problem := self._launcher.find_secret_problem(spec):

@@ -75,7 +75,7 @@ class HistoryChanged(msgspec.Struct, frozen=True):
 
 
 class SecretChanged(msgspec.Struct, frozen=True):
-    """A secret has a new value. If `sealed` is None, the secret is deleted."""
+    """A secret has a new value. `sealed` is the encrypted secret, or None if the secret is deleted."""
 
     name: str
     sealed: SealedSecret | None

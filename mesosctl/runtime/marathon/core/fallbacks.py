@@ -1,14 +1,15 @@
 """Decides for how long Marathon remembers an unreachable instance of an app with the default `unreachableStrategy`.
 
-Marathon replaces such an instance at once, but its task may still be serving clients: often only the servers have lost
-contact with its agent. So the instance is kept, in the condition UnreachableInactive, as a *fallback* to which the
-ingress, DNS names and VIPs can still send clients. A fallback is ignored by placement constraints and by the capacity
-limits of a rolling upgrade, and nothing waits for it. An instance stops being a fallback when
+Marathon replaces such an instance at once, but its task may still be serving clients: often only the masters have lost
+contact with its agent. So the instance is kept, in the condition UnreachableInactive, as a *fallback*. The load
+balancer, DNS names and virtual IP addresses can still send clients to it. A fallback is ignored by placement
+constraints and by the capacity limits of a rolling upgrade, and nothing waits for it. An instance stops being a
+fallback when
 
 - its agent returns with the task. The app then has one instance too many, and `kill_selection` cancels the replacement;
 - the app has enough ready instances without it, which `select_expendable` decides;
 - the master reports that the task has ended or that its agent was removed;
-- its host registers as a new agent, whose tasks may get its ports;
+- its host registers as a new agent, whose tasks may be given the fallback's ports;
 - a day has passed.
 """
 
@@ -34,7 +35,8 @@ def select_expendable(
 ) -> list[Instance]:
     """Return the fallbacks to forget, so that at most `needed` remain.
 
-    Those that may be serving are kept first, then those of the newest configuration, then those that were lost last.
+    Fallbacks that may be serving are kept first, then those of the newest configuration, and then those that became
+    unreachable most recently.
     """
     by_worth = sorted(
         fallbacks,

@@ -26,10 +26,11 @@ from mesosctl.shared.marathon_model.stated_strategy import states_strategy
 _OFFER_WAIT_SECONDS = 3.0
 """How long to wait for offers first, because a new instance that fits beside the old ones costs no capacity."""
 _WAITS_WITHOUT_OFFERS = 3
-"""How many times as long to wait if no offer has arrived. The cluster may be full, or a revive may be pending."""
+"""How many times as long to wait if no offer has arrived. The cluster may be full, or offers may be on their way."""
 _TIMER_SLACK = 0.01
+"""Added to the timer, so that the whole wait has certainly passed when the timer fires."""
 _MOST_CANDIDATES = 20
-"""The most old instances that are considered. It is limited because each is tried against every agent."""
+"""The most old instances that are considered. Each one is costly, because it is tried against every agent."""
 
 
 class GivingWay:
@@ -71,7 +72,8 @@ class GivingWay:
         if waited < _OFFER_WAIT_SECONDS * (1 if offers else _WAITS_WITHOUT_OFFERS):
             return None
 
-        # Stopping an old instance would not help if the new ones cannot run for another reason.
+        # Stopping an old instance would not help if the new ones cannot run for another reason: they crash, their
+        # definition is defective ("set aside"), or one of their secrets is unusable.
         if self._has_crashed(app) or self._launcher.set_aside_reason(app) or self._launcher.find_secret_problem(app):
             return None
 
@@ -83,7 +85,8 @@ class GivingWay:
             return None
 
         room = RoomForApp(self._launcher.matcher, app, offers, self._instances.placement(app), self._clock.now())
-        # An agent whose offer was declined may suit the app now, because an old instance elsewhere has gone.
+        # If a new instance already fits, nothing must stop. An agent whose offer was declined may suit the app by now,
+        # because an old instance elsewhere has gone, so the app is queued again.
         if room.suffices(1):
             self._launcher.enqueue(app)
             return None
