@@ -60,7 +60,8 @@ class AgentWatch:
     def on_connected(self) -> None:
         """Start waiting for a status of every task, now that Marathon has subscribed to a master."""
         self.on_disconnected()
-        self._unanswered, self._rounds = dict(self._instances.tasks()), 0
+        self._unanswered = dict(self._instances.tasks())
+        self._rounds = 0
         self._informed_at = self._clock.monotonic()
         if self._unanswered:
             self._timer = self._clock.after(ASK_SECONDS, self._ask_again)
@@ -92,13 +93,16 @@ class AgentWatch:
             if offer.url:
                 self._sight.note_port(offer.agent_id.value, offer.url.address.port)
 
+        # The stranded instances are those that are unreachable and have a reservation, such as a volume.
         unreachable_agents = [instance.agent for instance in self._instances.stranded.values() if instance.agent]
         agent_ids_by_host = {offer.hostname: offer.agent_id.value for offer in offers} if unreachable_agents else {}
-        self._superseded_agent_ids = {
-            agent.id
-            for agent in unreachable_agents
-            if agent.id in self._superseded_agent_ids or agent_ids_by_host.get(agent.host, agent.id) != agent.id
-        }
+
+        superseded_ids: set[str] = set()
+        for agent in unreachable_agents:
+            offers_under_new_id = agent_ids_by_host.get(agent.host, agent.id) != agent.id
+            if offers_under_new_id or agent.id in self._superseded_agent_ids:
+                superseded_ids.add(agent.id)
+        self._superseded_agent_ids = superseded_ids
 
     def has_successor(self, instance: Instance) -> bool:
         """Return whether the host of an unreachable instance with a volume has registered as a new agent."""

@@ -84,8 +84,8 @@ class Crashes:
         if previous and any(previous.task.task_id == current_task.id for current_task in instance.tasks):
             return
 
-        lasted, configuration = self._instances.age(task), config_version(instance.app)
-        if previous and (lasted >= STABLE_SECONDS or previous.configuration != configuration):
+        seconds_run, configuration = self._instances.age(task), config_version(instance.app)
+        if previous and (seconds_run >= STABLE_SECONDS or previous.configuration != configuration):
             previous = None  # a new series begins
 
         exit_match = _EXIT_STATUS.search(message) if kind is CrashKind.EXITED else None
@@ -98,7 +98,7 @@ class Crashes:
             message=" ".join(message[:_MOST_CHARACTERS].split()),
             exit_status=exit_status,
             task=next(place for place in list_task_places(instance) if place.task_id == task.id),
-            lasted=lasted,
+            lasted=seconds_run,
             configuration=configuration,
             exceeded_mem=_find_exceeded_mem_limit(instance.app, task),
             # Whether the series has had several kinds of crash, and whether this crash differs from the previous one.
@@ -137,7 +137,8 @@ class Crashes:
         if series.kind is CrashKind.UNHEALTHY and healthy:
             return None
         # Crashes with different causes are not a loop, so nothing suggests that this task will end like the last one.
-        if series.is_new_cause and (healthy or not app.checked):
+        has_health_checks = app.checked
+        if series.is_new_cause and (healthy or not has_health_checks):
             return None
 
         # `series.lasted` is how long the last crashed task ran. If a restart of Docker ended that task, this time says
@@ -171,8 +172,10 @@ def describe_crash_cause(series: CrashSeries) -> str:
 def _describe_last_crash(series: CrashSeries) -> str:
     """Return a line for the app's history, such as "instance crashed on host1, exit status 1"."""
     subject = f"container {series.task.container}" if series.task.container else "instance"
-    separator = ":" if describe_crash_cause(series) == series.message else ","
-    return f"{subject} {describe_crash_kind(series)} on {series.task.host}{separator} {describe_crash_cause(series)}"
+    cause = describe_crash_cause(series)
+    is_raw_status_message = cause == series.message
+    separator = ":" if is_raw_status_message else ","
+    return f"{subject} {describe_crash_kind(series)} on {series.task.host}{separator} {cause}"
 
 
 def _has_lost_docker(app: RunSpec, task: InstanceTask, exit_status: int | None) -> bool:

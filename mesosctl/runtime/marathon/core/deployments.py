@@ -94,16 +94,15 @@ def plan(
         [_make_action("StartApplication", spec) for id, spec in after.items() if id not in before],
     ]
 
-    changes = {
+    action_names = {
         id: _choose_action_name(old, new, stale)
         for id, (old, new) in find_touched_specs(original, target).items()
         if new
     }
     # Each step has apps that do not depend on each other.
     for independent_ids in dependency_order(target):
-        steps.append(
-            [_make_action(name, after[id]) for id in independent_ids if id in changes and (name := changes[id])]
-        )
+        actions = [_make_action(name, after[id]) for id in independent_ids if (name := action_names.get(id))]
+        steps.append(actions)
 
     return Deployment(
         id=id,
@@ -158,7 +157,10 @@ def revert_deployment(root: Group, deployment: Deployment, existing: Callable[[R
     created_group_ids = [group.id for group in walk(deployment.target) if group.id not in original_group_ids]
     for group_id in reversed(created_group_ids):
         new_group = find_group(root, group_id)
-        if new_group and not (new_group.apps or new_group.pods or new_group.groups):
+        if not new_group:
+            continue
+        has_members = new_group.apps or new_group.pods or new_group.groups
+        if not has_members:
             root = remove(root, group_id)
     return root
 
@@ -247,7 +249,10 @@ class Deployments:
         before = run.before.get(app_id)
         after = run.after.get(app_id)
         busy_dependencies = [id for id in after.dependencies if id in run.busy] if isinstance(after, App) else []
-        waits_for = () if app_id in run.busy else tuple(islice(busy_dependencies or run.busy, _MAX_NAMED))
+        if app_id in run.busy:
+            waits_for: tuple[str, ...] = ()
+        else:
+            waits_for = tuple(islice(busy_dependencies or run.busy, _MAX_NAMED))
         return AppTurn(run.deployment, before.version if before else None, waits_for)
 
     def add(self, deployment: Deployment) -> None:

@@ -152,7 +152,8 @@ class Diagnoser:
         unhealthy = self._diagnose_unhealthy(active)
         absent = list(filter(self._agents.is_absent, active))
 
-        # Once the backoff is over and nothing runs that could crash, earlier crashes are not what holds the app up.
+        # Crashes come first, with one exception: no instance has a task, and they wait for an agent although their
+        # backoff is over. Then the earlier crashes are not what holds the app up.
         if failing and not (waiting and all(instance.task is None for instance in active)):
             cause = failing.cause
         elif waiting:
@@ -234,20 +235,20 @@ class Diagnoser:
         else:
             step = self._find_next_step(app, pending)
 
-        ready, serving = len(new) - len(pending), sum(map(self._is_serving, old))
-        goal = "healthy" if app.checked else "running"
-        numbers = f"{ready} of {app.instances} instances {goal}"
+        ready_count, serving_count = len(new) - len(pending), sum(map(self._is_serving, old))
+        goal_word = "healthy" if app.checked else "running"
+        numbers = f"{ready_count} of {app.instances} instances {goal_word}"
         if old:
-            numbers = f"{ready} of {app.instances} new instances {goal}, {serving} old still serving"
+            numbers = f"{ready_count} of {app.instances} new instances {goal_word}, {serving_count} old still serving"
         return DeploymentProgress(
             id=turn.deployment.id,
             version=turn.deployment.version,
             previous_version=turn.previous_version,
             seconds=self._seconds_since(parse_version(turn.deployment.version)),
             new=len(new),
-            ready=ready,
+            ready=ready_count,
             old=len(old),
-            old_healthy=serving,
+            old_healthy=serving_count,
             waits_for=step.waits_for,
             health_error=step.health_error,
             reason=step.reason,
@@ -289,7 +290,9 @@ class Diagnoser:
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
         running = [instance for instance in new if self._is_running(instance)]
         healthy = sum(self._health.healthy(instance) is True for instance in running) if app.checked else None
-        return InstanceCounts(app.instances, len(running), healthy, len(launched) - len(new))
+        return InstanceCounts(
+            desired=app.instances, running=len(running), healthy=healthy, old=len(launched) - len(new)
+        )
 
     def _diagnose_crashes(self, current_app: RunSpec, active: Sequence[Instance]) -> _Failing | None:
         """Summarize the crashes from which active instances have not recovered. Return None if there are none.
@@ -297,24 +300,22 @@ class Diagnoser:
         `current_app` is the app's current definition. If instances of that configuration crash, the crashes of old
         instances are ignored. A "series" is the consecutive crashes of one instance.
         """
-        ongoing_series, delay = [], 0.0
+        ongoing_series, backoff_seconds = [], 0.0
         for instance in active:
             app = instance.app if instance.task else self._definition(instance)
             if series := self._crashes.find_ongoing_series(instance, app, self._health.healthy(instance)):
                 ongoing_series.append(series)
-                delay = max(delay, 0.0 if instance.task else self._launcher.delay(app))
+                backoff_seconds = max(backoff_seconds, 0.0 if instance.task else self._launcher.delay(app))
         if not ongoing_series:
             return None
 
         current_series = [series for series in ongoing_series if series.configuration == config_version(current_app)]
         ongoing_series = current_series or ongoing_series
-        last, crashes = (
-            max(ongoing_series, key=lambda series: series.at),
-            sum(series.crashes for series in ongoing_series),
-        )
+        last = max(ongoing_series, key=lambda series: series.at)
+        crashes = sum(series.crashes for series in ongoing_series)
         elapsed = self._seconds_since(min(series.first_at for series in ongoing_series))
         is_mixed = any(series.is_mixed or series.kind is not last.kind for series in ongoing_series)
-        next_start = max(1, round(delay)) if delay else None
+        next_start = max(1, round(backoff_seconds)) if backoff_seconds else None
 
         details = FailingInstances(
             instances=len(ongoing_series),
@@ -348,10 +349,14 @@ class Diagnoser:
         """
         queued = [instance for instance in active if instance.task is None]
         lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
-        declined, seconds_ready = self._launcher.list_declined_offers(app.id), self._launcher.seconds_ready(app.id)
+        declined = self._launcher.list_declined_offers(app.id)
+        # How long the next instance has waited for an offer. It is None during the backoff.
+        seconds_without_offer = self._launcher.seconds_ready(app.id)
         refusal = self._find_refusal_to_launch(queued) if queued else None
         expects_offer = not declined or all(map(self._launcher.resizer.is_growing, queued))
-        is_merely_starting = seconds_ready is None or (connected and expects_offer and seconds_ready < OFFER_SECONDS)
+        is_merely_starting = seconds_without_offer is None or (
+            connected and expects_offer and seconds_without_offer < OFFER_SECONDS
+        )
         if is_merely_starting and not refusal:
             queued = []
         if not queued and not lost:
@@ -359,56 +364,56 @@ class Diagnoser:
 
         waiting = [*queued, *lost]
         # Instances with volumes each wait for one particular agent. If there are none, the unreachable instances do.
-        bound = [instance for instance in waiting if instance.reservation] or lost
-        hosts = _list_hosts(bound)
+        bound_to_agent = [instance for instance in waiting if instance.reservation] or lost
+        hosts = _list_hosts(bound_to_agent)
         if not connected:
-            blocked = Obstacle("no-master", "Marathon is not connected to a master")
+            obstacle = Obstacle("no-master", "Marathon is not connected to a master")
         elif refusal:
-            blocked, hosts = refusal, ()
-        elif reinstalled_hosts := _list_hosts(list(filter(self._agents.has_successor, bound))):
+            obstacle, hosts = refusal, ()
+        elif reinstalled_hosts := _list_hosts(list(filter(self._agents.has_successor, bound_to_agent))):
             # The host was reinstalled and has a new agent. Unlike an unreachable agent, it is not worth waiting for.
             message = f"its volume was on {_join_names(reinstalled_hosts)}, which came back as a new agent without it"
-            blocked, hosts = Obstacle("volume", message), reinstalled_hosts
-        elif bound:
-            blocked = find_docker_obstacle(declined) or _explain_wait_for_agents(bound[0], hosts, declined)
+            obstacle, hosts = Obstacle("volume", message), reinstalled_hosts
+        elif bound_to_agent:
+            obstacle = find_docker_obstacle(declined) or _explain_wait_for_agents(bound_to_agent[0], hosts, declined)
         else:
-            blocked = self._find_obstacle_in_offers(app, queued[0], declined)
+            obstacle = self._find_obstacle_in_offers(app, queued[0], declined)
             if counts.old and self._fits_in_place_of_old(app, active, declined):
-                message = f"{blocked.message}; the old instances still hold their resources"
-                blocked = blocked._replace(message=message, fix=STOP_OLD_FIRST)
-            blocked = self._explain_lost_hosts(app, active, blocked)
+                message = f"{obstacle.message}; the old instances still hold their resources"
+                obstacle = obstacle._replace(message=message, fix=STOP_OLD_FIRST)
+            obstacle = self._explain_lost_hosts(app, active, obstacle)
 
         details = WaitingInstances(
             instances=len(waiting),
             seconds=self._seconds_since(min(instance.since for instance in waiting)),
             agents=len(declined),
-            hosts=blocked.hosts or hosts,
-            constraints=blocked.constraints,
-            shortages=blocked.shortages,
+            hosts=obstacle.hosts or hosts,
+            constraints=obstacle.constraints,
+            shortages=obstacle.shortages,
         )
-        return _Unplaced(blocked, details)
+        return _Unplaced(obstacle, details)
 
-    def _explain_lost_hosts(self, app: RunSpec, active: Sequence[Instance], blocked: Obstacle) -> Obstacle:
+    def _explain_lost_hosts(self, app: RunSpec, active: Sequence[Instance], obstacle: Obstacle) -> Obstacle:
         """Return the obstacle, reworded if the waiting instances are replacements for tasks on unreachable hosts."""
         fallbacks = filter(is_fallback, self._instances.list_by_app(app.id))
         # After a change of configuration, the obstacle may lie in the new definition. So only the unreachable tasks of
         # the current configuration can explain it.
         lost = [instance for instance in fallbacks if config_version(instance.app) == config_version(app)]
         if not (hosts := _list_hosts(lost)):
-            return blocked
+            return obstacle
 
-        is_ = "is" if len(hosts) == 1 else "are"
-        message = f"it ran on {_join_names(hosts)}, which {is_} unreachable"
+        is_or_are = "is" if len(hosts) == 1 else "are"
+        message = f"it ran on {_join_names(hosts)}, which {is_or_are} unreachable"
         if not any(instance.task and instance.task.started_at for instance in lost):
-            message = f"it was sent to {_join_names(hosts)}, which {is_} unreachable"
+            message = f"it was sent to {_join_names(hosts)}, which {is_or_are} unreachable"
         else:
             message += "; its task may still be running there"
         # Clients are still sent to an unreachable task if no reachable instance is ready.
         if any(map(self._may_serve, lost)) and not any(map(self._ready, filter(self._is_running, active))):
             message += ", and is still used"
 
-        reason = "no other agent meets its constraints" if blocked.cause == "constraint" else blocked.message
-        return blocked._replace(message=f"{message}; it cannot be replaced yet: {reason}")
+        reason = "no other agent meets its constraints" if obstacle.cause == "constraint" else obstacle.message
+        return obstacle._replace(message=f"{message}; it cannot be replaced yet: {reason}")
 
     def _diagnose_blocked_resizes(self, active: Sequence[Instance], turn: AppTurn | None) -> _Unplaced | None:
         """Report the instances with volumes whose reservations cannot grow to fit the new definition.
@@ -416,9 +421,10 @@ class Diagnoser:
         Such an instance can neither start nor be replaced. Return None if there is none.
         """
         resizer = self._launcher.resizer
-        began = parse_version(turn.deployment.version) if turn else 0.0
+        deployment_began_at = parse_version(turn.deployment.version) if turn else 0.0
         blocked: list[tuple[Instance, Obstacle]] = []
         for instance in filter(resizer.is_lacking, active):
+            # Whether the deployment would replace this running instance now, if its reservation were large enough.
             is_due = turn is not None and not turn.waits_for and instance.condition is Condition.RUNNING
             if (known_obstacle := resizer.obstacle(instance)) and (is_due or instance.task is None):
                 blocked.append((instance, known_obstacle))
@@ -427,16 +433,16 @@ class Diagnoser:
         if not blocked:
             return None
 
-        first, cause = blocked[0]
+        first_instance, obstacle = blocked[0]
         hosts = _list_hosts([instance for instance, _ in blocked])
         details = WaitingInstances(
             instances=len(blocked),
-            seconds=self._seconds_since(max(began, first.since)),
+            seconds=self._seconds_since(max(deployment_began_at, first_instance.since)),
             agents=len(hosts),
             hosts=hosts,
-            shortages=cause.shortages,
+            shortages=obstacle.shortages,
         )
-        return _Unplaced(cause, details)
+        return _Unplaced(obstacle, details)
 
     def _fits_in_place_of_old(
         self, app: RunSpec, active: Sequence[Instance], declined: Sequence[DeclinedOffer]
@@ -444,8 +450,10 @@ class Diagnoser:
         """Return whether one new instance would fit if all old instances were stopped."""
         launched = (instance for instance in active if instance.task)
         old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
-        offers, placed = (refusal.offer for refusal in declined), self._instances.placement(app)
-        return RoomForApp(self._launcher.matcher, app, offers, placed, self._clock.now()).suffices(1, without=old)
+        offers = (declined_offer.offer for declined_offer in declined)
+        placed = self._instances.placement(app)
+        room = RoomForApp(self._launcher.matcher, app, offers, placed, self._clock.now())
+        return room.suffices(count=1, without=old)
 
     def _find_obstacle_in_offers(self, app: RunSpec, instance: Instance, declined: Sequence[DeclinedOffer]) -> Obstacle:
         """Return why none of the agents' offers fits the queued instance."""
@@ -497,13 +505,13 @@ def _diagnose_without_problems(counts: InstanceCounts, urls: Sequence[AppUrl], *
 
 def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int, *, is_mixed: bool) -> str:
     """Return a summary of the crashes, such as "crashed 3 times in 40 s, exit status 1"."""
-    often = "once" if crashes == 1 else f"{crashes} times in {format_duration(elapsed)}"
+    how_often = "once" if crashes == 1 else f"{crashes} times in {format_duration(elapsed)}"
     if is_mixed:
         kind, cause = describe_crash_kind(last), describe_crash_cause(last)
-        return f"failed {often} in different ways, last {kind} on {last.task.host}: {cause}"
+        return f"failed {how_often} in different ways, last {kind} on {last.task.host}: {cause}"
     if last.kind is CrashKind.EXITED:
-        return f"{describe_crash_kind(last)} {often}, {describe_crash_cause(last)}"
-    return f"{describe_crash_kind(last)} {often}, last on {last.task.host}: {describe_crash_cause(last)}"
+        return f"{describe_crash_kind(last)} {how_often}, {describe_crash_cause(last)}"
+    return f"{describe_crash_kind(last)} {how_often}, last on {last.task.host}: {describe_crash_cause(last)}"
 
 
 def _explain_wait_for_agents(instance: Instance, hosts: Sequence[str], declined: Sequence[DeclinedOffer]) -> Obstacle:
@@ -512,18 +520,18 @@ def _explain_wait_for_agents(instance: Instance, hosts: Sequence[str], declined:
     Such an instance either has a volume on that agent, or has an unreachable task there. `instance` is one of them, and
     `hosts` are the hosts of all.
     """
-    does, is_ = ("does", "is") if len(hosts) == 1 else ("do", "are")
+    does_or_do, is_or_are = ("does", "is") if len(hosts) == 1 else ("do", "are")
     if not instance.reservation:
         risk = "its task may still be running there, and a restart, release or kill would then start a second copy"
-        return Obstacle("unreachable", f"it ran on {_join_names(hosts)}, which {is_} unreachable; {risk}")
+        return Obstacle("unreachable", f"it ran on {_join_names(hosts)}, which {is_or_are} unreachable; {risk}")
 
     if instance.task:
-        why = f"{is_} unreachable"
-    elif any(refusal.offer.agent.host in hosts for refusal in declined):
-        why = f"{does} not offer it"
+        why = f"{is_or_are} unreachable"
+    elif any(declined_offer.offer.agent.host in hosts for declined_offer in declined):
+        why = f"{does_or_do} not offer it"
     else:
         # Without a task there, Marathon gets no news of the agent other than its offers.
-        why = f"{is_} unreachable or {does} not offer it"
+        why = f"{is_or_are} unreachable or {does_or_do} not offer it"
     return Obstacle("volume", f"its volume is on {_join_names(hosts)}, which {why}")
 
 

@@ -115,10 +115,12 @@ def make_health_check_events(deployment: Deployment) -> Iterator[Event]:
         old = before.healthChecks if before else ()
         new = after.healthChecks if after else ()
 
-        for app, checks, others, added in ((before, old, new, False), (after, new, old, True)):
-            for check in checks:
-                if app and check not in others:
-                    yield health_check(app, check, added=added)
+        for check in old:
+            if before and check not in new:
+                yield health_check(before, check, added=False)
+        for check in new:
+            if after and check not in old:
+                yield health_check(after, check, added=True)
 
 
 def unhealthy_kill(instance: Instance, reason: str) -> Event:

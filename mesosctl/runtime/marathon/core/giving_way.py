@@ -56,7 +56,11 @@ class GivingWay:
         is already stopping, and the whole upgrade would fit once the old instances are gone.
         """
         app = desired.app
-        if not desired.replace or app.resident or states_strategy(app) or not self._instances.count_waiting(app.id):
+        is_rolling_upgrade = desired.replace
+        # A resident app has persistent volumes.
+        if not is_rolling_upgrade or app.resident or states_strategy(app):
+            return None
+        if not self._instances.count_waiting(app.id):
             return None
 
         if timer := self._recheck_timers.get(app.id):
@@ -87,14 +91,15 @@ class GivingWay:
         room = RoomForApp(self._launcher.matcher, app, offers, self._instances.placement(app), self._clock.now())
         # If a new instance already fits, nothing must stop. An agent whose offer was declined may suit the app by now,
         # because an old instance elsewhere has gone, so the app is queued again.
-        if room.suffices(1):
+        if room.suffices(count=1):
             self._launcher.enqueue(app)
             return None
 
         candidates = self._select_dispensable(desired, old, len(new))
-        if not candidates or not room.suffices(desired.count - len(new), without=old):
+        missing_count = desired.count - len(new)
+        if not candidates or not room.suffices(count=missing_count, without=old):
             return None
-        return next((instance for instance in candidates if room.suffices(1, without=[instance])), None)
+        return next((instance for instance in candidates if room.suffices(count=1, without=[instance])), None)
 
     def _select_dispensable(self, desired: DesiredState, old: Sequence[Instance], ready: int) -> Sequence[Instance]:
         """Return the old instances of which any one can be stopped while the app stays at most one instance short.
@@ -107,7 +112,10 @@ class GivingWay:
         needed = max(1, min(desired.count, desired.count_before) - 1)
         if serving < needed:
             return ()
-        return select(desired.app, not_serving if serving == needed else old, _MOST_CANDIDATES)
+        # If just enough instances serve, only one that does not serve can be spared.
+        dispensable = not_serving if serving == needed else old
+        # `select` puts them in the order in which they should be killed.
+        return select(desired.app, dispensable, _MOST_CANDIDATES)
 
     def _has_crashed(self, app: RunSpec) -> bool:
         """Return whether a new instance is waiting because it has crashed. No working instance is stopped for it."""
@@ -115,7 +123,8 @@ class GivingWay:
         return any(crashes and crashes.configuration == config_version(app) for crashes in series)
 
     def _is_serving(self, instance: Instance) -> bool:
-        is_healthy = not instance.app.checked or bool(self._view.healthy(instance))
+        has_health_checks = instance.app.checked
+        is_healthy = not has_health_checks or bool(self._view.healthy(instance))
         return instance.condition is Condition.RUNNING and is_healthy
 
     def _recheck_app(self, app_id: str) -> None:
