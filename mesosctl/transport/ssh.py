@@ -5,8 +5,12 @@ Fabric would accept any host key, also from bastions (jump hosts). So `SshTransp
 accepts only stored keys. All connections share what is costly: private keys, the agent, known_hosts files, OpenSSH
 configurations, and the connection to a bastion.
 
-`OnlyKey` and `WithoutOperatorKey` log in with fewer credentials. They prove that one particular key opens a host, or
-that a host can still be entered without the cluster's key.
+Both a "program" and a "script" are sh code. A program is sent on the shell's standard input, whereas a script is part
+of the command line. A `Greeting` prints a random line before either, and holds back what the login printed earlier.
+
+The "cluster's key" (`ClusterState.operator_key`) is the SSH key that mesosctl keeps for a cluster on this machine.
+`SingleKeyTransport` and `TransportWithoutClusterKey` log in with fewer credentials. They prove that one particular key
+opens a host, or that a host can still be entered without the cluster's key.
 """
 
 from __future__ import annotations
@@ -59,7 +63,7 @@ NO_ALIASES = SSHConfig()
 
 
 class SshTransport:
-    """Opens connections to the hosts of a cluster; shared by all threads of a run."""
+    """Opens connections to the hosts of a cluster. All threads may share it."""
 
     def __init__(self, cluster: DeclaredCluster) -> None:
         state = ClusterState(cluster.state_dir)
@@ -122,14 +126,15 @@ class SshTransport:
             wire.close()
 
     def _open_connection(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
-        """Return a logged-in connection to a host or a bastion, prompting for passphrases or a password if
-        necessary.
+        """Return a logged-in connection to a host or a bastion.
+
+        The operator is asked for passphrases or a password if necessary. `check` decides whether a host key is trusted.
         """
         history = LoginHistory()
 
         def connect(typed_password: str) -> FabricConnection:
-            # A scan for host keys may pass a bastion that is not trusted yet, and that must not be sent a password. So
-            # a typed password always requires a stored host key.
+            # While host keys are being scanned, `check` also accepts a bastion whose key is not stored yet. Such a
+            # bastion must not be sent a password. So a typed password always requires a stored host key.
             verify = verify_host_key if typed_password else check
             try:
                 return self._attempt_login(endpoint, verify, history, typed_password)
@@ -166,6 +171,8 @@ class SshTransport:
         else:
             options["sock"] = self._dialler.dial(endpoint.host, endpoint.address, endpoint.port, endpoint.timeout)
 
+        # Paramiko calls this to create its transport. `protocol.wire` is the socket, which `interrupt` must be able to
+        # close.
         def make_protocol(stream: Stream, disabled_algorithms: object = None) -> SshProtocol:
             protocol = SshProtocol(stream, endpoint.timeout, [key.type for key in stored.keys])
             protocol.certificates_first = bool(stored.authorities)
@@ -193,6 +200,7 @@ class SshTransport:
             self.release(connection)
             if self.interrupted:
                 raise TransportError("interrupted", "interrupted while connecting", host=endpoint.host) from None
+            # Ctrl-C and our own exceptions need no explanation.
             if not isinstance(error, Exception) or isinstance(error, TransportError | KeyShown):
                 raise
             if proxy_socket and (proxy_errors := proxy_socket.wait_for_errors(1.0)) is not None:
@@ -274,8 +282,9 @@ class KeyShown(Exception):
 
 
 class Verify(MissingHostKeyPolicy):
-    """A host key policy that passes every key to a function. Paramiko's own tables stay empty, so each key is
-    "missing".
+    """A host key policy that passes every key to a function.
+
+    Paramiko's own tables of host keys stay empty, so it treats each key as "missing".
     """
 
     def __init__(self, check: Callable[[HostKey], None]) -> None:
@@ -299,8 +308,10 @@ class SshConnection:
         """The current session. Between calls it is a shell that waits for another program."""
 
     def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
-        """Run a sh program as root, in the idle shell of the previous program if possible; see
-        `transport.Connection`.
+        """Run a sh program as root, and call `on_line` with each line of its output.
+
+        A program that ends with `exit` leaves root's shell open, and runs in the idle shell of the previous program if
+        there is one. See also `transport.Connection`.
         """
         if self._shell and ends_itself(program):
             with self._handle_session_errors(timeout):
@@ -309,7 +320,7 @@ class SshConnection:
                 status = attempt.run_in(self._shell)
                 if attempt.has_begun:
                     return self._finish_program(attempt, self._shell, status)
-            # The host has ended the idle session, and the program has not run.
+            # The host has ended the idle session, and the program has not run. Start it in a new session.
 
         attempt = ProgramRun(program, on_line)
         with self._handle_session_errors(timeout):
@@ -334,6 +345,7 @@ class SshConnection:
         return Completed(status, session.errors)
 
     def log_out(self) -> None:
+        """Close the current session, if there is one. The connection stays open."""
         session, self._shell = self._shell, None
         if session:
             session.close()
@@ -379,6 +391,7 @@ class SshConnection:
         with self._handle_session_errors(math.inf):
             session = self._start_root_session(f"{greeting.command}; {script}", greeting.feed, math.inf)
             for chunk in chunks:
+                # The time that it took to produce the chunk must not count as silence of the host.
                 session.reset_silence_timer()
                 if not session.send(chunk):
                     break
@@ -387,8 +400,9 @@ class SshConnection:
             return self._finish_script(greeting, session, session.finish())
 
     def pipe(self, script: str) -> Pipe:
-        """Start a sh script as root, and return its streams. It has no time limit, and lasts until this connection's
-        next call.
+        """Start a sh script as root, and return its streams.
+
+        There is no time limit. The streams can be used until the next call on this connection.
         """
         arrived: deque[bytes] = deque()
         greeting = Greeting(arrived.append)
@@ -409,6 +423,7 @@ class SshConnection:
         Raise Paramiko's ChannelException if the host cannot connect, and ConnectionLost if the host itself is gone.
         """
         protocol, timeout, began = self._connection.transport, self._host.ssh.connect_timeout, time.monotonic()
+
         try:
             # The reply to this ping shows whether a timeout is the fault of the target or of the host.
             protocol.ping()
@@ -506,9 +521,7 @@ class OnlyKey(SshTransport):
 
 
 class WithoutOperatorKey(SshTransport):
-    """A transport that logs in with any credential except the cluster's own key, even if that is also in the SSH
-    agent.
-    """
+    """A transport that logs in with any credential except the cluster's key, even if that key is in the SSH agent."""
 
     def __init__(self, cluster: DeclaredCluster) -> None:
         super().__init__(cluster)

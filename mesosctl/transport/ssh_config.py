@@ -48,9 +48,10 @@ CRITERIA = frozenset({"host", "originalhost", "user", "localuser"})
 """The criteria of `Match` that this module can evaluate, besides `all`."""
 
 OLD_BLOCK = "# BEGIN mesosctl nodes", "# END mesosctl nodes"
-"""The markers of a block that mesosctl, up to 0.5.0, wrote into this configuration on masters.
+"""The first and last line of a block that mesosctl, up to 0.5.0, wrote into this configuration on masters.
 
-An IdentityFile in that block is the nodes' key. It is ignored, because the operator did not choose it.
+An IdentityFile in that block is the key with which the masters log in to the other hosts. It is ignored, because the
+operator did not choose it.
 """
 
 NO_AGENT = Path(os.devnull)
@@ -127,8 +128,12 @@ class SshConfiguration:
     file: Path
     lines: list[Line] = field(default_factory=list)
     beyond: OpenSshOnlyLine = field(default_factory=OpenSshOnlyLine)
+    """If this is not empty, the configuration is beyond what this module can evaluate, and `ssh -G` is used."""
     beside: str = ""
-    """The location of the first Include whose file was found only in a folder where OpenSSH would not look, or ""."""
+    """The file and line of the first relative Include that OpenSSH would not find, or "".
+
+    This module also looks beside the including file, whereas OpenSSH looks only in ~/.ssh.
+    """
     by_user: bool = False
     """Whether some settings depend on the user who logs in (`Match user`)."""
     _lock: threading.Lock = field(default_factory=threading.Lock)
@@ -179,21 +184,23 @@ class SshConfiguration:
         results: dict[int, bool] = {}
 
         def holds(condition: Condition) -> bool:
-            """Evaluate a condition only once, at the start of its block, so that the block's own settings do not affect
-            it.
+            """Return whether a condition is true.
+
+            It is evaluated only once, at the start of its block, so that the block's own settings do not affect it.
             """
             if id(condition) not in results:
                 results[id(condition)] = condition.applies_to(name, values)
             return results[id(condition)]
 
         for line in self.lines:
+            # Except for lists, the first line that applies wins.
             if line.keyword in values and line.keyword not in LISTS:
                 continue
             if all(map(holds, line.conditions)):
                 values.setdefault(line.keyword, []).append(line.value)
                 is_jump = line.keyword == "proxyjump" and line.value.lower() != "none"
                 if line.keyword == "proxycommand" or is_jump:
-                    # Whichever of the two comes first disables the other.
+                    # Whichever of ProxyJump and ProxyCommand comes first disables the other.
                     values.setdefault("proxyjump", ["none"])
                     values.setdefault("proxycommand", ["none"])
 
@@ -201,7 +208,7 @@ class SshConfiguration:
         return self._build_settings(values | {"hostname": [hostname]}, name, port)
 
     def _build_settings(self, configured: Mapping[str, list[str]], name: str, port: int | None) -> Settings:
-        """Convert the raw values in `configured` to `Settings`, expanding tokens, variables and `~`."""
+        """Convert the raw values of each keyword in `configured` to `Settings`, expanding tokens, variables and `~`."""
 
         def get_value(keyword: str) -> str | None:
             value = configured.get(keyword, ["none"])[0]
@@ -242,6 +249,7 @@ class SshConfiguration:
             port=port_number,
             identity_files=expand_paths(configured.get("identityfile", ())),
             certificate_files=expand_paths(configured.get("certificatefile", ())),
+            # An agent of "none", or with an unset variable, expands to no path, and so means NO_AGENT.
             identity_agent=None if agent == "SSH_AUTH_SOCK" else next(iter(expand_paths([agent])), NO_AGENT),
             proxy_jump=jump and _expand_tokens(jump, tokens),
             proxy_command=command and _expand_tokens(command, tokens),
@@ -296,8 +304,9 @@ class SshConfiguration:
         return self._build_settings(self._parse_openssh_output(result.stdout, user), name, port)
 
     def _parse_openssh_output(self, output: str, user: str | None) -> dict[str, list[str]]:
-        """Return the values that `ssh -G` has printed, without OpenSSH's own defaults for keys, known hosts and the
-        user.
+        """Return the values that `ssh -G` has printed, by keyword.
+
+        OpenSSH's own defaults for keys, known hosts and the user are left out.
         """
         configured: dict[str, list[str]] = {}
         # OpenSSH prints its default keys if the configuration sets none.
@@ -321,6 +330,7 @@ class SshConfiguration:
         If OpenSSH rejects the file itself, the error concerns all hosts. Otherwise it is a TransportError for this
         host.
         """
+        # OpenSSH adds a line with "terminating" if it rejects the file itself.
         reasons = [line for line in error_lines if ": terminating, " not in line]
         if len(reasons) < len(error_lines):
             return _make_unreadable_error(self.file, f"ssh refuses it: {'; '.join(reasons)}")
@@ -448,9 +458,11 @@ def _split_words(text: str) -> list[str]:
     words: list[str] = []
     rest = text.lstrip()
     while rest and not rest.startswith("#"):
+        # A word is any run of escaped characters, double-quoted parts, single-quoted parts and plain characters.
         match = re.match(r"""(?:\\["'\\ ]|"(?:\\["\\]|[^"])*"|'(?:\\['\\]|[^'])*'|[^\s"'])+""", rest)
         if match is None:
             raise Unreadable("a quote is not closed")
+        # Remove the quotes, and the backslashes of escapes.
         words.append(re.sub(r"""\\(["'\\ ])|["']""", lambda part: part[1] or "", match[0]))
         if rest[match.end() :][:1] in ('"', "'"):
             raise Unreadable("a quote is not closed")
@@ -483,8 +495,9 @@ def _expand_tokens(text: str, tokens: Mapping[str, str]) -> str:
 
 
 def _expand_variables(text: str) -> str:
-    """Replace each `${NAME}` with that environment variable. If one is not set, return "", so that the setting is
-    ignored.
+    """Replace each `${NAME}` with that environment variable.
+
+    If a variable is not set, return "", so that the setting is ignored.
     """
     names = re.findall(r"\$\{([^}]*)\}", text)
     if any(name not in os.environ for name in names):

@@ -43,7 +43,8 @@ SIGNS: tuple[tuple[str, str, str], ...] = (
 )
 """Known reasons why a host refuses a user. Each has a cause, a pattern for the host's message, and a fix.
 
-The first one that matches is used.
+The first one that matches is used. In a fix, `{user}` is the refused user, and `{found}` is the user that the host's
+message asks for.
 """
 
 
@@ -63,7 +64,7 @@ def explain_missing_shell(host: Host, *output: str) -> TransportError:
 def explain_unstarted_program(host: Host, *output: str) -> TransportError:
     """Return the error for a program whose `sh` did not start. `output` is what the host printed instead.
 
-    If sudo is used, root's shell has already started by then, so the login is not at fault.
+    Without sudo, the login is at fault. With sudo, root's shell has already started by then, so sudo's rules are.
     """
     if not host.ssh.sudo:
         return explain_missing_shell(host, *output)
@@ -93,7 +94,7 @@ def explain_disconnect(endpoint: SshEndpoint, banner: str) -> TransportError:
 
 
 def _match_known_reason(host: str, user: str, message: str, what: str) -> TransportError | None:
-    """Return the error for a host's message that matches one of `SIGNS`, or None."""
+    """Return the error for a host's message that matches one of `KNOWN_REASONS`, or None."""
     for cause, pattern, fix in SIGNS:
         if match := re.search(pattern, message, re.IGNORECASE):
             required_user = match[1] if cause == "wrong-user" else ""
@@ -107,8 +108,9 @@ def _match_known_reason(host: str, user: str, message: str, what: str) -> Transp
 
 
 def _shorten_to_one_line(text: str) -> str:
-    """Join a text into one line. Of a long text only the end is kept, because it often begins with a company's
-    banner.
+    """Join a text into one line.
+
+    Of a long text only the end is kept, because the text often begins with a company's banner.
     """
     line = " ".join(text.split())
     return line if len(line) <= SHOWN else f"… {line[-SHOWN:]}"

@@ -1,13 +1,14 @@
 """Becomes root in an SSH session, through sudo if necessary, in order to run a script or write a file.
 
 The user's login shell is unknown. It may be tcsh or fish, which parse quotes and line ends differently, or no real
-shell at all, as with a forced command. So it is given one plain command that starts `sh`. The script first prints a
-random marker line, and anything before that marker is treated as a message from the host.
+shell at all, as with a forced command. So it is given one plain command line, which starts `sh` and contains the
+script. The script is preceded by a command that prints a random marker line. Anything before that marker is treated as
+a message from the host.
 
-The sudo password must not be sent in advance on standard input. With NOPASSWD, the shell would execute it as a command.
-After a wrong password, sudo would take the program's lines as further guesses. So sudo is given a random prompt, and
-the password is sent only once, in reply to that prompt. The program is sent only after root's shell has printed its
-marker.
+The sudo password must not be sent in advance on standard input. With NOPASSWD, the script would read the password as
+its input, and might execute it as a command. After a wrong password, sudo would take the lines of the script's input as
+further guesses. So sudo is given a random prompt, and a password is sent only in reply to that prompt. The caller sends
+the script's input only after root's shell has printed its marker.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ PLAIN = re.compile(r"[\w ./-]*", re.ASCII)
 class Greeting:
     """Holds back a host's output until a random marker line arrives, and passes on everything after it.
 
-    This separates a script's output from whatever the login prints before the script starts.
+    This separates a script's output from the "greeting", which is whatever the login prints before the script starts.
     """
 
     def __init__(self, on_output: Callable[[bytes], None]) -> None:
@@ -49,12 +50,13 @@ class Greeting:
         self._preamble = b""
         self._echoes = False
         self.over = False
-        """Whether the marker line has arrived."""
+        """Whether the greeting is over, because the marker line has arrived."""
 
     @property
     def command(self) -> str:
-        """The sh command that prints the marker line. Its quotes keep an echo of the command from looking like the
-        marker.
+        """The sh command that prints the marker line.
+
+        Its quotes keep an echo of the command from looking like the marker.
         """
         return f"echo {self._nonce.decode()}-'begin'"
 
@@ -88,10 +90,11 @@ class Root:
         self._prompt = f"{secrets.token_hex(8)}-pw"
         self._passwords_sent = 0
         self._time_left = 0.0
-        """The seconds that remain until the session's deadline. The time that the operator takes to type does not
-        count.
+        """The seconds that remain until the session's deadline, not counting the time that the operator takes to
+        type.
         """
         self._root = Greeting(on_output)
+        """Waits for the marker that root's shell prints before it runs the script."""
         self._shell = Greeting(self._root.feed)
         """Waits for the marker that the login shell prints before it starts sudo."""
 
@@ -103,8 +106,9 @@ class Root:
         self.command = encode_for_any_shell(script)
 
     def enter(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
-        """Answer sudo's password prompt, if there is one, and wait for root's shell. Raise TransportError on
-        failure.
+        """Answer sudo's password prompt, if there is one, and wait for root's shell.
+
+        Raise TransportError on failure.
         """
         if not self._host.ssh.sudo:
             return
@@ -145,8 +149,9 @@ class Root:
             self._time_left -= time.monotonic() - started
 
     def _try_password(self, session: CommandSession, password: str) -> bool:
-        """Send a password, and return whether sudo accepted it. Raise TransportError if sudo exits for another
-        reason.
+        """Send a password, and return whether sudo accepted it.
+
+        Raise TransportError if sudo exits for another reason.
         """
         if self._wait_for_prompt(session, password):
             return False
@@ -171,6 +176,7 @@ class Root:
                 fix="correct the secret that ssh.sudo_password refers to",
             )
 
+        # Hosts with the same user and login password share what the operator types.
         reply = prompts.find_answer(
             Question(Purpose.SUDO, (ssh.user, ssh.password)),
             name,
@@ -195,9 +201,7 @@ class Root:
         raise TransportError("sudo-password", what, host=name, fix=GIVE_PASSWORD)
 
     def _make_refusal(self, session: CommandSession, what: str) -> TransportError:
-        """Return the error for a session in which root's shell did not start, because either the login or sudo
-        failed.
-        """
+        """Return the error for a session in which root's shell did not start, because the login or sudo failed."""
         errors = session.errors.replace(self._prompt, "").strip()
         if not self._shell.over:
             return explain_missing_shell(self._host, self._shell.words, errors)
@@ -217,6 +221,8 @@ def encode_for_any_shell(script: str) -> str:
     if PLAIN.fullmatch(script):
         return script
     coded = re.sub(r"[^\w ./-]", lambda match: "".join(f"\\0{byte:03o}" for byte in match[0].encode()), script)
+    # The escaped script is the last argument, which sh sees as $0. sh decodes it with `printf`, and runs it with
+    # `eval`.
     return f"""exec sh -c 'eval "$(printf %b "$0")"' '{coded}'"""
 
 

@@ -1,4 +1,4 @@
-"""Opens TCP connections from the control machine to a cluster's services through SSH tunnels.
+"""Opens TCP connections from this machine to a cluster's services through SSH tunnels.
 
 `route.py` uses a `Forwarder` for services that cannot be reached directly. The "target" is the host on which the
 service runs. The "carrier" is the host to which mesosctl logs in, and which makes the TCP connection. Normally the
@@ -28,7 +28,10 @@ FORWARDED = 65536
 SUBSTITUTES = 3
 """How many other hosts are tried if a target cannot carry its own connection."""
 HOST_IS_DOWN = ("unresolvable", "unreachable", "refused", "timeout", "proxy-command")
-"""The causes that mean that a host is down. Only after one of these is a login to another host worth trying."""
+"""The values of `TransportError.cause` that mean that a host is down.
+
+Only after one of these is a login to another host worth trying.
+"""
 
 
 class Forwarder:
@@ -88,8 +91,8 @@ class Forwarder:
         except ConnectionLost as error:
             failure = NoTunnel("unreachable", f"the connection was lost ({error})", host=carrier.name)
         except TransportError as error:
-            # Clients assume after `connection-lost` that their request may have arrived. Here nothing has been sent
-            # yet.
+            # After `connection-lost`, callers assume that their request may have arrived. Here nothing has been sent
+            # yet, so the cause is changed.
             cause = "unreachable" if error.cause == "connection-lost" else error.cause
             failure = NoTunnel(cause, error.what, host=carrier.name, fix=error.fix)
             failure.is_bastions = isinstance(error, BastionError)
@@ -126,10 +129,11 @@ class Forwarder:
     def _fall_back_to_target(
         self, target: Host, port: int, refusal: TransportError, failures: list[NoTunnel]
     ) -> socket.socket:
-        """Handle a substitute's failure to connect, by trying the target as the carrier unless this call already has.
+        """Try the target as its own carrier, after a substitute could not connect to the target's port.
 
-        The substitute's `refusal` proves little, because a firewall may block it. So that error is raised only if the
-        target seems to be down. Otherwise the target's own failure is raised.
+        The target is not tried again if it is among the `failures` of this call. The substitute's error (`refusal`)
+        proves little, because a firewall may block the substitute. So that error is raised only if the target seems to
+        be down. Otherwise the target's own failure is raised.
         """
         own_failure = next((failure for failure in failures if failure.host == target.name), None)
         # The target was skipped because it had failed in an earlier call. It may be back by now.
@@ -145,8 +149,8 @@ class Forwarder:
     def _is_worth_trying(self, carrier: Host, failures: list[NoTunnel]) -> bool:
         """Return whether to try another carrier after these failures.
 
-        A useless login takes time, or counts towards a ban. So a new login is made only if the other carriers were
-        simply down, and if this one is not behind a bastion that has failed.
+        A useless login takes time, and may count towards a ban, as by fail2ban. So a new login is made only if the
+        other carriers were simply down, and if `carrier` is not behind a bastion that has failed.
         """
         if carrier.name in self._connections:
             return True
