@@ -121,9 +121,9 @@ class SshTransport:
 
     def _close_all_sockets(self) -> None:
         with self._lock:
-            wires, self._wires = self._wires, set()
-        for wire in wires:
-            wire.close()
+            sockets, self._wires = self._wires, set()
+        for open_socket in sockets:
+            open_socket.close()
 
     def _open_connection(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
         """Return a logged-in connection to a host or a bastion.
@@ -203,11 +203,10 @@ class SshTransport:
             # Ctrl-C and our own exceptions need no explanation.
             if not isinstance(error, Exception) or isinstance(error, TransportError | KeyShown):
                 raise
-            if proxy_socket and (proxy_errors := proxy_socket.wait_for_errors(1.0)) is not None:
+            if proxy_socket and (proxy_errors := proxy_socket.wait_for_errors(timeout=1.0)) is not None:
                 raise _make_proxy_command_error(endpoint, proxy_errors) from None
-            raise explain_connection_error(
-                error, endpoint, silent=protocol is not None and protocol.wire.gave_up
-            ) from None
+            has_timed_out = protocol is not None and protocol.wire.gave_up
+            raise explain_connection_error(error, endpoint, silent=has_timed_out) from None
 
         connection.transport.wire.lift_login_timeout()
         return connection
@@ -316,7 +315,8 @@ class SshConnection:
         if self._shell and ends_itself(program):
             with self._handle_session_errors(timeout):
                 self._shell.resume(time.monotonic() + timeout)
-                self._shell.on_output = (attempt := ProgramRun(program, on_line)).feed
+                attempt = ProgramRun(program, on_line)
+                self._shell.on_output = attempt.feed
                 status = attempt.run_in(self._shell)
                 if attempt.has_begun:
                     return self._finish_program(attempt, self._shell, status)
@@ -422,7 +422,9 @@ class SshConnection:
 
         Raise Paramiko's ChannelException if the host cannot connect, and ConnectionLost if the host itself is gone.
         """
-        protocol, timeout, began = self._connection.transport, self._host.ssh.connect_timeout, time.monotonic()
+        protocol = self._connection.transport
+        timeout = self._host.ssh.connect_timeout
+        began = time.monotonic()
 
         try:
             # The reply to this ping shows whether a timeout is the fault of the target or of the host.
@@ -431,7 +433,8 @@ class SshConnection:
         except ChannelException:
             raise
         except (SSHException, EOFError, OSError) as error:
-            if protocol.is_active() and protocol.wire.heard >= began:
+            last_received_at = protocol.wire.heard
+            if protocol.is_active() and last_received_at >= began:
                 raise ChannelException(OPEN_FAILED_CONNECT_FAILED, "no answer") from None
             raise ConnectionLost(str(error)) from None
         return channel

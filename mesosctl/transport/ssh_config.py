@@ -181,16 +181,16 @@ class SshConfiguration:
     def _evaluate(self, name: str, user: str | None, port: int | None) -> Settings:
         """Return a server's settings by going through the parsed lines, without running OpenSSH."""
         values: dict[str, list[str]] = {"user": [user]} if user else {}
-        results: dict[int, bool] = {}
+        results_by_condition: dict[int, bool] = {}
 
         def holds(condition: Condition) -> bool:
             """Return whether a condition is true.
 
             It is evaluated only once, at the start of its block, so that the block's own settings do not affect it.
             """
-            if id(condition) not in results:
-                results[id(condition)] = condition.applies_to(name, values)
-            return results[id(condition)]
+            if id(condition) not in results_by_condition:
+                results_by_condition[id(condition)] = condition.applies_to(name, values)
+            return results_by_condition[id(condition)]
 
         for line in self.lines:
             # Except for lists, the first line that applies wins.
@@ -215,8 +215,12 @@ class SshConfiguration:
             return None if value.lower() == "none" else value
 
         local_user = _get_local_user()
-        hostname, user = configured["hostname"][0], configured["user"][0] if "user" in configured else None
+        hostname = configured["hostname"][0]
+        user = configured["user"][0] if "user" in configured else None
         port_number = port or int(configured.get("port", ["0"])[0]) or None
+
+        # The values of the tokens `%h`, `%n` … in ssh_config(5). `Ssh()` has the inventory's defaults. The local tokens
+        # are allowed only in paths.
         tokens = {"h": hostname, "n": name, "p": str(port_number or Ssh().port), "r": user or Ssh().user}
         local_tokens = {
             "d": local_user.pw_dir,
@@ -352,7 +356,8 @@ class SshConfiguration:
         conditions, in_old_block = outer, False
         for number, text in enumerate(file.read_text(encoding="utf-8").splitlines(), 1):
             if text in OLD_BLOCK:
-                in_old_block = text == OLD_BLOCK[0]
+                begin_marker, _end_marker = OLD_BLOCK
+                in_old_block = text == begin_marker
             keyword, value = _split_keyword(text)
             if not keyword or (in_old_block and keyword == "identityfile"):
                 continue
@@ -392,7 +397,8 @@ class SshConfiguration:
     def _parse_match(self, text: str, where: str) -> Iterator[Condition]:
         """Yield the conditions of a `Match` line, stopping at the first criterion that only OpenSSH can evaluate."""
         words = [word for word in re.split(r"[\s=]+", text) if word]
-        self.by_user = self.by_user or bool({"user", "!user"} & set(map(str.lower, words)))
+        has_user_criterion = any(word.lower() in ("user", "!user") for word in words)
+        self.by_user = self.by_user or has_user_criterion
 
         while words:
             criterion = words.pop(0).lower()
@@ -464,7 +470,7 @@ def _split_words(text: str) -> list[str]:
             raise Unreadable("a quote is not closed")
         # Remove the quotes, and the backslashes of escapes.
         words.append(re.sub(r"""\\(["'\\ ])|["']""", lambda part: part[1] or "", match[0]))
-        if rest[match.end() :][:1] in ('"', "'"):
+        if rest[match.end() :].startswith(('"', "'")):
             raise Unreadable("a quote is not closed")
         rest = rest[match.end() :].lstrip()
     return words

@@ -123,13 +123,13 @@ def explain_connection_error(error: Exception, endpoint: SshEndpoint, *, silent:
     """
     where = f"{endpoint.address} port {endpoint.port}"
 
-    def make_error(name: str, what: str, fix: str) -> TransportError:
-        return TransportError(name, f"{where} {what}", host=endpoint.host, fix=fix)
+    def make_error(cause: str, what: str, fix: str) -> TransportError:
+        return TransportError(cause, f"{where} {what}", host=endpoint.host, fix=fix)
 
     text = str(error) or type(error).__name__
     if isinstance(error, ChannelException):
         return _explain_forwarding_error(error, endpoint)
-    if silent or "imeout" in text:
+    if silent or "imeout" in text:  # matches both "Timeout" and "timeout"
         return make_error(
             "timeout",
             f"accepted the connection, but sent nothing for {endpoint.timeout:g} s",
@@ -170,9 +170,8 @@ def _suggest_sshd_config(error: NoCommonAlgorithm) -> str:
     """
     lines = [f"`{mismatch.keyword} {','.join([*mismatch.server, mismatch.advised])}`" for mismatch in error.mismatches]
     needs_host_keys = any(mismatch.keyword == "HostKeyAlgorithms" for mismatch in error.mismatches)
-    return (
-        "create the missing host keys (ssh-keygen -A), " if needs_host_keys else ""
-    ) + f"put {' and '.join(lines)} at the top of /etc/ssh/sshd_config on the host, and reload sshd"
+    first_step = "create the missing host keys (ssh-keygen -A), " if needs_host_keys else ""
+    return first_step + f"put {' and '.join(lines)} at the top of /etc/ssh/sshd_config on the host, and reload sshd"
 
 
 def _explain_forwarding_error(error: ChannelException, endpoint: SshEndpoint) -> TransportError:
@@ -184,7 +183,7 @@ def _explain_forwarding_error(error: ChannelException, endpoint: SshEndpoint) ->
     cause, fix = "unreachable", "is sshd running there, and does the bastion reach that address?"
     if "refused" in reason.lower():
         cause, fix = "refused", "start sshd on the host, or correct ssh.port in the inventory"
-    elif "name" in reason.lower():
+    elif "name" in reason.lower():  # such as "Name or service not known"
         cause = "unresolvable"
     elif error.code == 1:  # SSH_OPEN_ADMINISTRATIVELY_PROHIBITED, RFC 4254 5.1
         fix = f"allow forwarding (AllowTcpForwarding) on {bastion}"

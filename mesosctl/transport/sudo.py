@@ -69,10 +69,10 @@ class Greeting:
         if self.over:
             self._on_output(data)
             return
-        self._preamble, line, rest = (self._preamble + data).partition(self._nonce + b"-begin\n")
+        self._preamble, marker, rest = (self._preamble + data).partition(self._nonce + b"-begin\n")
         self._echoes = self._echoes or self._nonce in self._preamble
         self._preamble = self._preamble[-KEPT:]
-        if line:
+        if marker:
             self.over = True
             if rest:
                 self._on_output(rest)
@@ -113,7 +113,8 @@ class Root:
         if not self._host.ssh.sudo:
             return
         self._time_left = session.deadline - time.monotonic()
-        if self._wait_for_prompt(session):
+        is_asked_for_password = self._wait_for_prompt(session)
+        if is_asked_for_password:
             self._supply_password(session, prompts, is_interrupted)
         if not self._root.over:
             raise self._make_refusal(session, "sudo refused")
@@ -134,6 +135,7 @@ class Root:
                 session.send(password.encode() + b"\n")
 
             while not self._root.over:
+                # sudo prompts on standard error. A prompt beyond those that were answered is a new one.
                 if session.errors.count(self._prompt) > self._passwords_sent:
                     return True
                 if not session.wait():
@@ -153,7 +155,8 @@ class Root:
 
         Raise TransportError if sudo exits for another reason.
         """
-        if self._wait_for_prompt(session, password):
+        is_asked_again = self._wait_for_prompt(session, password)
+        if is_asked_again:
             return False
         if self._root.over or NOT_PERMITTED.search(session.errors):
             return True
@@ -220,10 +223,10 @@ def encode_for_any_shell(script: str) -> str:
     """
     if PLAIN.fullmatch(script):
         return script
-    coded = re.sub(r"[^\w ./-]", lambda match: "".join(f"\\0{byte:03o}" for byte in match[0].encode()), script)
+    escaped = re.sub(r"[^\w ./-]", lambda match: "".join(f"\\0{byte:03o}" for byte in match[0].encode()), script)
     # The escaped script is the last argument, which sh sees as $0. sh decodes it with `printf`, and runs it with
     # `eval`.
-    return f"""exec sh -c 'eval "$(printf %b "$0")"' '{coded}'"""
+    return f"""exec sh -c 'eval "$(printf %b "$0")"' '{escaped}'"""
 
 
 PUT = """\

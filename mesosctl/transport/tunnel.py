@@ -95,7 +95,7 @@ class Forwarder:
             # yet, so the cause is changed.
             cause = "unreachable" if error.cause == "connection-lost" else error.cause
             failure = NoTunnel(cause, error.what, host=carrier.name, fix=error.fix)
-            failure.is_bastions = isinstance(error, BastionError)
+            failure.is_bastions = isinstance(error, BastionError)  # whether it is the bastion's failure
         except MesosctlError as error:
             failure = NoTunnel("ssh-config", error.what, host=carrier.name, fix=error.fix)
 
@@ -121,9 +121,13 @@ class Forwarder:
         if is_loopback(address):
             return [target or servers[0]]
 
+        # Prefer substitutes that have not failed, and among them those to which a connection is already open.
         others = {host.name: host for host in servers if host is not target}.values()
         substitutes = sorted(others, key=lambda host: (host.name in self._failures, host.name not in self._connections))
-        hosts = [*([target] if target else []), *substitutes[:SUBSTITUTES]]
+
+        # The target comes first, but hosts that have failed before come last.
+        hosts = [target] if target else []
+        hosts += substitutes[:SUBSTITUTES]
         return sorted(hosts, key=lambda host: host.name in self._failures)
 
     def _fall_back_to_target(
@@ -156,8 +160,10 @@ class Forwarder:
             return True
         if any(failure.cause not in HOST_IS_DOWN for failure in failures):
             return False
-        lost_bastions = [self._find_bastion(self._cluster.host(lost.host)) for lost in failures if lost.is_bastions]
-        return not lost_bastions or self._find_bastion(carrier) not in lost_bastions
+
+        bastion_failures = [failure for failure in failures if failure.is_bastions]
+        failed_bastions = [self._find_bastion(self._cluster.host(failure.host)) for failure in bastion_failures]
+        return not failed_bastions or self._find_bastion(carrier) not in failed_bastions
 
     def _find_bastion(self, host: Host) -> tuple[str, int] | None:
         bastion = self._endpoints.resolve(host).jump
