@@ -47,6 +47,7 @@ class ImageSummary(msgspec.Struct, frozen=True, rename="pascal"):
 
     @property
     def tags(self) -> set[str]:
+        # Some engines list this placeholder for an image without a tag.
         return set(self.repo_tags) - {"<none>:<none>"}
 
 

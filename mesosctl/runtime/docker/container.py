@@ -1,9 +1,9 @@
 """Runs the Docker container of one task: creates and starts it, copies its output, stops it, and reports its exit.
 
 This code runs in the task's executor, not in the agent, so that the task survives a restart of the agent. With Docker's
-live-restore, the container also survives while the Docker engine is down or not responding, which is called "away" here
-(`EngineAway`). A stop then waits a while for the engine, and otherwise signals and watches the container's first
-process directly on the host.
+live-restore, the container also survives while the Docker engine is down or not responding. Such an engine is called
+"away" here (`EngineAway`). A stop then waits a while for the engine. If the engine does not come back, the stop signals
+and watches the container's first process directly on the host.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class Started(msgspec.Struct, frozen=True):
 
 
 class Ended(msgspec.Struct, frozen=True):
-    """How a container ended. `status` is encoded as by waitpid(2)."""
+    """How a container ended. `status` is encoded as by waitpid(2), in which an exit code is `code << 8`."""
 
     status: int
     message: str
@@ -68,6 +68,7 @@ class DockerContainer:
     """The container of one task. `run` drives it, while `stop`, `kill` and `execute` may be called concurrently."""
 
     def __init__(self, engine: Engine, place: ContainerPlace) -> None:
+        """`place` has the settings that the agent chose for the container, such as its name and CPUs."""
         self._engine = engine
         self._place = place
         self._stop_signal = "SIGTERM"
@@ -104,6 +105,7 @@ class DockerContainer:
             self._has_init = bool(details["HostConfig"].get("Init"))
             self._process = FirstProcess(details["State"]["Pid"], details["Id"])
 
+            # Keep the secrets out of the report, which contains the whole inspection.
             variables = details["Config"].get("Env") or ()
             details["Config"]["Env"] = [variable for variable in variables if variable.partition("=")[0] not in secrets]
             report = _describe_start(details)
@@ -111,6 +113,7 @@ class DockerContainer:
             self.address = networks[0].ip_addresses[0].ip_address if networks else None
             started(report)
 
+            # On cgroup v2, the engine may have converted the container's CPU shares to the wrong weight.
             if self._place.has_cpu_weight:
                 with suppress(EngineError, OSError):  # it may have ended already
                     await correct_weight(self._engine, details, self._place.weighed_cpus)
@@ -129,7 +132,8 @@ class DockerContainer:
         process, number = self._process, parse_signal(self._stop_signal)
         self._is_engine_bypassed = not await self._wait_for_engine()
 
-        # A shell that runs the task's command would not pass the signal on, so its programs are signalled directly.
+        # A shell that runs the task's command would not pass the signal on. So such a shell is frozen, its programs are
+        # signalled directly, and it is killed when they have exited.
         if freeze_shell(process.pid, process.container_id, number, has_init=self._has_init):
             delivered()
             await stop_programs(process.pid, number)
@@ -165,8 +169,9 @@ class DockerContainer:
         return True
 
     async def _send_signal(self, signal: str) -> None:
-        """Send a signal to the container through the engine or, if that is away, from the host. Retries until one
-        works.
+        """Send a signal to the container, and retry until that works.
+
+        The signal goes through the engine or, if the engine is away, directly from the host.
         """
         while True:
             if self._is_engine_bypassed and self._process and self._process.signal(parse_signal(signal)):
@@ -203,8 +208,8 @@ class DockerContainer:
     async def _block_if_exited(self) -> None:
         """Block forever if the container has exited, so that no check result is reported ahead of its exit.
 
-        If it has exited while the engine is away, nobody will report the exit. OSError is raised then, so that the
-        health check fails.
+        If the container has exited while the engine is away, nobody will report the exit. OSError is raised then, so
+        that the health check fails.
         """
         try:
             details = await self._engine.inspect(self._place.name)
@@ -244,8 +249,9 @@ class DockerContainer:
         return details
 
     async def _wait_for_exit(self, output: asyncio.Task[None], *, tty: bool) -> int | None:
-        """Wait until the container exits, and return its exit code, or None if it was stopped while the engine was
-        away.
+        """Wait until the container exits, and return its exit code.
+
+        Return None if it was stopped while the engine was away.
         """
         reported = asyncio.create_task(self._wait_through_engine(output, tty=tty))
         unreported = asyncio.create_task(self._wait_without_engine())
@@ -287,6 +293,7 @@ class DockerContainer:
         Raises EngineAway if the engine stops waiting while the container is still running.
         """
         with suppress(EngineError):
+            # A negative code is no exit code, so look at the container's state instead.
             if (code := await self._engine.wait(self._place.name)) >= 0:
                 return code
 
@@ -304,6 +311,7 @@ class DockerContainer:
         await self._signalled.wait()
         while not self._has_ended():
             await asyncio.sleep(_POLL_SECONDS)
+        # As long as the engine answers, it will report the exit itself, and the caller cancels this method.
         while await self._engine_answers(_SHORT_ANSWER_SECONDS if self._is_engine_bypassed else _ANSWER_SECONDS):
             await asyncio.sleep(_RETRY_SECONDS)
 
@@ -312,9 +320,11 @@ class DockerContainer:
             await self._copy_output(asyncio.Event(), tty=tty)
 
     async def _copy_output(self, attached: asyncio.Event, *, tty: bool) -> None:
-        """Copy the container's stdout and stderr to those of this process. `attached` is set once the stream is
-        open.
+        """Copy the container's stdout and stderr to those of this process.
+
+        `attached` is set once the stream is open.
         """
+        # `stream` is 1 or 2, which is also the file descriptor to write to.
         async for stream, chunk in self._engine.output(self._place.name, tty=tty, ready=attached.set):
             written = 0
             with suppress(OSError):  # a full disk must not stop the task

@@ -1,8 +1,10 @@
 """Chooses Docker's CPU shares so that, on cgroup v2, a container gets the same CPU weight per `cpus` as a plain task.
 
-Docker accepts only the shares of cgroup v1, and its OCI runtime converts them to a weight. Older runtimes convert
-linearly (the "line"), so that one CPU weighs 39. Recent ones use a curve, on which one CPU weighs 100 but a tenth
-weighs 17. The engine does not report which conversion it uses.
+Docker accepts only the shares of cgroup v1, and its OCI runtime converts them to a weight. There are two conversions,
+and the engine does not report which one it uses:
+
+    the line     Older runtimes convert linearly. The usual 1024 shares for one CPU become the weight 39.
+    the curve    Recent runtimes give one CPU the weight 100, but a tenth of a CPU 17 instead of 10.
 
 A container therefore starts with the shares that are right for the line. If it ends up with the wrong weight, it gets
 the shares for the curve. Writing the weight directly would not last, because systemd restores its own value at each
@@ -20,6 +22,7 @@ from mesosctl.runtime.docker.engine import Engine
 from mesosctl.runtime.process.control_groups import MAX_WEIGHT, cpu_weight, find_container_group
 
 _SHARES = range(2, 2**18 + 1)
+"""All valid numbers of shares."""
 
 
 def shares_for_line(cpus: float) -> int:
@@ -49,6 +52,7 @@ def _find_shares(cpus: float, convert: Callable[[int], int]) -> int:
 
 
 def _convert_linearly(shares: int) -> int:
+    """Map the range of shares linearly to the weights from 1 to `MAX_WEIGHT`, as older OCI runtimes do."""
     return 1 + (shares - _SHARES[0]) * (MAX_WEIGHT - 1) // (_SHARES[-1] - _SHARES[0])
 
 

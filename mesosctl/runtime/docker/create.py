@@ -1,7 +1,8 @@
 """Builds the JSON body of Docker's "create container" call from a task's ContainerInfo and CommandInfo.
 
-`create_request` is the entry point. Besides the task, it needs a `ContainerPlace`, which has the settings that the
-agent chose. The rules are those of Apache Mesos (src/docker/docker.cpp, `Docker::RunOptions::create`).
+`create_request` is the entry point. Besides the task, it needs the settings that the agent chose for the container,
+such as its name, sandbox and limits. They are called `place` throughout (`ContainerPlace`). The rules are those of
+Apache Mesos (src/docker/docker.cpp, `Docker::RunOptions::create`).
 
 A container of type MESOS with a Docker image is run by Docker too. It is translated (see `get_docker_info`), and its
 command is interpreted as Mesos' own containerizer would.
@@ -34,7 +35,10 @@ LABEL_AGENT = "mesos.agent.work_dir"
 CPU_SHARES_PER_CPU = 1024
 MIN_CPU_SHARES = 2
 _CPUS_FOR_NONE = 0.1
-"""The `cpus` that count for a task that requests none. A task without a container then has its executor's weight."""
+"""The `cpus` from which the weight is computed if a task requests none.
+
+Such a container then weighs as much as a plain task without `cpus`, which has only its executor's share.
+"""
 CFS_PERIOD_MICROSECONDS = 100_000
 MIN_CFS_QUOTA_MICROSECONDS = 1000
 MIN_MEMORY_BYTES = 32 * 2**20
@@ -47,9 +51,7 @@ _MODES = {_Network.HOST: "host", _Network.BRIDGE: "bridge", _Network.NONE: "none
 
 
 class SharedGroup(msgspec.Struct, frozen=True):
-    """The parent control group in which Docker containers compete for CPU with the tasks that run as plain
-    processes.
-    """
+    """The parent control group in which Docker containers compete for CPU with tasks that are plain processes."""
 
     parent: str
     """The group's name, as for `docker run --cgroup-parent`."""
@@ -61,6 +63,7 @@ class ContainerPlace(msgspec.Struct, frozen=True):
     """The settings that the agent chooses for a container: the engine, name, directories, limits and so on."""
 
     socket: str
+    """The path of the engine's socket."""
     name: str
     sandbox: str
     """The sandbox directory on the host."""
@@ -71,6 +74,7 @@ class ContainerPlace(msgspec.Struct, frozen=True):
     mem: float
     """In MB."""
     enable_cfs: bool = False
+    """Whether `cpus` is also a hard limit (a CFS quota), and not only a weight."""
     binds: tuple[str, ...] = ()
     """The persistent volumes, in the syntax of `docker run --volume`."""
     log_driver: str = ""
@@ -156,6 +160,7 @@ def create_request(
     docker = get_docker_info(container)
     variables = with_environment(place.variables | (environment or {}), command.environment)
     variables |= {"MESOS_SANDBOX": place.mapped_sandbox, "MESOS_CONTAINER_NAME": place.name}
+    # A volume with a colon is a bind mount or a named volume, and one without is an anonymous volume.
     volumes = [_format_volume(volume, place) for volume in container.volumes]
 
     body: Json = {
@@ -195,6 +200,7 @@ def create_request(
     if place.resolver:
         _apply_dns(body["HostConfig"], place.resolver)
 
+    # Limit the size of the logs if the driver would not.
     logging = body["HostConfig"].get("LogConfig", {})
     if place.log_options and logging.get("Type", place.log_driver) == _UNBOUNDED_DRIVER:
         options = place.log_options | logging.get("Config", {})
@@ -205,9 +211,9 @@ def create_request(
 def _apply_dns(host_config: Json, resolver: ContainerResolver) -> None:
     """Make a container use mesosctl's DNS service, unless the task configures DNS itself.
 
-    Where possible, the service's resolv.conf is mounted, because that file follows changes of the host's. In a
-    user-defined network, or if the task sets search domains or options, Docker must generate the file. Then only the
-    DNS servers are set.
+    Where possible, the service's resolv.conf is mounted, because the service updates that file when the host's DNS
+    settings change. In a user-defined network, or if the task sets search domains or options, Docker must generate the
+    file. Then only the DNS servers are set.
     """
     mode = host_config.get("NetworkMode") or "default"
     targets = [bind.split(":")[1] for bind in host_config["Binds"] if ":" in bind]
@@ -241,8 +247,8 @@ def _apply_command(body: Json, command: CommandInfo, *, replaces_entrypoint: boo
     """Set `Entrypoint` and `Cmd` in the body.
 
     A shell command replaces the image's entrypoint. Otherwise the program and its arguments are passed to the
-    entrypoint. With `replaces_entrypoint`, a program replaces the entrypoint too, and its first argument is taken to be
-    its own name.
+    entrypoint. With `replaces_entrypoint`, a program replaces the entrypoint too. `command.arguments[0]` is then the
+    program's name, as in argv, and is dropped.
     """
     if command.shell:
         if command.value is None:
@@ -271,6 +277,7 @@ def _apply_process_settings(body: Json, container: ContainerInfo) -> None:
         soft, hard = (-1 if value is None else value for value in (limit.soft, limit.hard))
         name = str(limit.type).removeprefix("RLMT_").lower()
         host_config.setdefault("Ulimits", []).append({"Name": name, "Soft": soft, "Hard": hard})
+
     if container.linux_info and container.linux_info.shm_size:
         host_config["ShmSize"] = container.linux_info.shm_size * _MB
 
@@ -293,7 +300,8 @@ def build_limits(place: ContainerPlace, cpus_limit: float | None = None, mem_lim
     memory = mem_limit if mem_limit is not None else place.mem
     if 0 < memory < math.inf:
         limits["Memory"] = max(int(memory * _MB), MIN_MEMORY_BYTES)
-    # On cgroup v2 this would be `memory.low`, which protects the container's file cache against the host's services.
+    # With a memory limit, the requested memory becomes a soft limit. That is left out on cgroup v2, where it would be
+    # `memory.low` and protect the container's file cache at the expense of the host's services.
     if mem_limit is not None and not place.has_cgroup_v2:
         limits["MemoryReservation"] = max(int(place.mem * _MB), MIN_MEMORY_BYTES)
     return limits

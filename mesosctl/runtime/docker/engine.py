@@ -177,7 +177,8 @@ class Engine:
     async def update(self, name: str, resources: Json) -> None:
         """Change the limits of a container. Does nothing if the container does not exist.
 
-        The limit for memory plus swap must not be below the memory limit, so it is scaled by the same factor.
+        The limit for memory plus swap must not be below the memory limit, so it is scaled along with a new memory
+        limit.
         """
         if (details := await self.inspect(name)) is None:
             return
@@ -329,9 +330,10 @@ class Engine:
     ) -> AsyncIterator[aiohttp.ClientResponse]:
         """Send a request with the negotiated API version, and yield the response. Raises EngineError.
 
-        If the engine rejects a version that was negotiated earlier, it has been replaced by another release. The
-        version is then negotiated again, and the request repeated once.
+        If the engine rejects a version that was negotiated earlier, another release of Docker has been installed since.
+        The version is then negotiated again, and the request repeated once.
         """
+        # There are at most two attempts, and only the first may use the version that was negotiated earlier.
         for uses_cached_version in (self._version is not None, False):
             if not uses_cached_version:
                 await self.ping()
@@ -419,4 +421,5 @@ def split_image(image: str) -> tuple[str, str]:
         name, _, digest = image.partition("@")
         return name, digest
     name, colon, tag = image.rpartition(":")
+    # A colon that is followed by a slash belongs to the port of a registry.
     return (name, tag) if colon and "/" not in tag else (image, "latest")

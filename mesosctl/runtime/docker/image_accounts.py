@@ -14,9 +14,12 @@ from mesosctl.runtime.process.user import ROOT, Ids
 _MAX_FILE_BYTES = 2**18
 _MAX_ID = 2**31 - 1
 _MAX_SERVICE_UIDS = 100
-"""The uids go into a file's access control list, which must fit into one disk block."""
+"""The most uids that `service_uids` returns.
+
+They go into a file's access control list, which must fit into one disk block.
+"""
 _FIRST_RESERVED_UID = 60_000
-"""From here on, uids belong to `nobody` and to the accounts that mesosctl uses for the tasks of app groups."""
+"""From here on, uids belong to `nobody`, and to the accounts as which mesosctl runs the tasks of Marathon groups."""
 
 
 class ImageAccounts(NamedTuple):
@@ -35,6 +38,7 @@ class ImageAccounts(NamedTuple):
         name, _, group = (user or self.default_user or "0").partition(":")
         ids = self.users.get(name)
         if (uid := _parse_id(name)) is not None:
+            # A number gets the group of the account with that uid or, if there is none, root's group.
             ids = next((known for known in self.users.values() if known.uid == uid), Ids(uid, ROOT.gid))
 
         if ids is None or not group:
@@ -52,8 +56,9 @@ class ImageAccounts(NamedTuple):
 async def read_accounts(engine: Engine, image: str, place: ContainerPlace) -> ImageAccounts:
     """Read the users and groups of an image. Raises EngineError.
 
-    The engine only gives access to the files of containers, so a container is created, but never started. It gets the
-    name and label of the task's container, so that it is cleaned up in the same way if the agent stops meanwhile.
+    `place` has the agent's settings for the task's container. The engine only gives access to the files of containers,
+    so a temporary container is created, but never started. It gets the name and label of the task's container, so that
+    it is cleaned up in the same way if the agent stops meanwhile.
     """
     body = {"Image": image, "Cmd": ["none"], "Labels": {LABEL_AGENT: place.agent_work_dir}}
     await engine.create(place.name, body)
@@ -80,7 +85,11 @@ def parse_accounts(default_user: str, passwd: bytes, group: bytes) -> ImageAccou
 
 
 def _read_entries(archive: bytes) -> Iterator[tuple[str, int | None, int | None]]:
-    """Yield the name, and the third and fourth fields as numbers, of each line of the file in a tar archive."""
+    """Yield the name and two numbers from each line of /etc/passwd or /etc/group, given as a tar archive.
+
+    The numbers are the third and fourth fields: the uid and gid in passwd, and only a gid in group. A field that is not
+    a valid id becomes None.
+    """
     try:
         with tarfile.TarFile(fileobj=io.BytesIO(archive)) as tar:
             member = tar.next()

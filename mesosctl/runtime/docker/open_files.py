@@ -17,14 +17,14 @@ LOWERED_SINCE = 1, 52
 """The API version of Docker 29."""
 DAEMON_JSON = Path("/etc/docker/daemon.json")
 _ENGINE_SOFT, _ENGINE_HARD = 1024, 524288
-"""systemd's defaults, which containers inherit from containerd."""
+"""The limits that a container gets by default. They are systemd's defaults, inherited through containerd."""
 
 
 def with_own_limit(body: Json) -> Json:
     """Return the body of a create call with a `nofile` limit that equals this process's, which is the agent's.
 
-    The body is unchanged if the task or the engine's daemon.json sets that limit. The hard limit is never lowered below
-    the engine's, because Java and Go programs raise their soft limit to it.
+    The body is unchanged if the task or the engine's daemon.json sets that limit. The hard limit is never set below the
+    engine's default, because Java and Go programs raise their soft limit to the hard one.
     """
     soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     host_config = body.get("HostConfig", {})

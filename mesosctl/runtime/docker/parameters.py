@@ -69,7 +69,9 @@ def _parse_ulimit(text: str) -> Json:
 
 def _parse_device(text: str) -> Json:
     """Parse `HOST[:CONTAINER][:PERMISSIONS]`."""
+    # Pad the missing parts with empty strings.
     host, container, permissions = (*text.split(":"), "", "")[:3]
+    # The second part is the permissions if it has only the letters r, w and m.
     if container and set(container) <= set("rwm"):
         container, permissions = "", container
     return {"PathOnHost": host, "PathInContainer": container or host, "CgroupPermissions": permissions or "rwm"}
@@ -234,6 +236,7 @@ def _resolve_path(body: Json, path: str) -> tuple[Json, str]:
 def _apply_publish(body: Json, value: str) -> None:
     """Apply the option `publish`, whose value is `[[ip:][host port]:]container port[/protocol]`."""
     ports, _, protocol = value.partition("/")
+    # Pad the missing parts, which are those on the left, with empty strings.
     address, host, container = ("", "", *ports.rsplit(":", 2))[-3:]
     if not container.isdigit() or (host and not host.isdigit()):
         raise ValueError(f"'{value}' is not a mapping of one port")

@@ -29,8 +29,9 @@ class _Process(NamedTuple):
     parent: int
     is_shell: bool
     caught: int
-    """The bit mask of the signals that the process has handlers for. `ignored` is the mask of those it ignores."""
+    """The bit mask of the signals that the process has handlers for. Signal N is bit N - 1."""
     ignored: int
+    """The bit mask of the signals that the process ignores."""
 
     def handles(self, number: int) -> bool:
         """Return whether the process has its own handler for a signal."""
@@ -43,7 +44,7 @@ class _Process(NamedTuple):
 def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: bool) -> bool:
     """Freeze a container's first process if its programs would miss the stop signal. Return whether it was frozen.
 
-    That is the case if the container's command is a shell without a trap. A shell with a trap stops its programs
+    They would miss it if the container's command is a shell without a trap. A shell with a trap stops its programs
     itself. With `has_init`, the first process is Docker's init, and the command is its child.
     """
     try:
@@ -66,7 +67,8 @@ async def stop_programs(frozen: int, stop_signal: int) -> None:
     living: dict[int, _Process] = {}
     listed: set[int] | None = None
     while True:
-        # Keep following the processes that are already known. In the host's PID namespace, orphans leave the tree.
+        # Keep following the processes that are already known. If the container shares the host's PID namespace, orphans
+        # are adopted by the host's init, and are no longer descendants of the frozen process.
         previously_listed, listed = listed, {*living, *find_descendants(frozen, *living)}
         living = {pid: process for pid in listed if (process := _read_process(pid))}
         # Require two equal listings, because a single one can miss the children of a process that is just exiting.
@@ -74,6 +76,7 @@ async def stop_programs(frozen: int, stop_signal: int) -> None:
             return
 
         for pid, process in living.items():
+            # A process is due if no living program is its parent: it is a child of the frozen process, or an orphan.
             if process.parent not in living and pid not in signalled:
                 signalled.add(pid)
                 with suppress(OSError):
@@ -104,6 +107,7 @@ def _read_process(pid: int) -> _Process | None:
         return None
 
     status = {name: value.strip() for name, _, value in (line.partition(b":") for line in lines)}
+    # A zombie (Z) or dead (X) process still counts as running while it has other threads.
     if status[b"State"].startswith((b"Z", b"X")) and int(status[b"Threads"]) <= 1:
         return None
     return _Process(
