@@ -41,6 +41,7 @@ _LAST_OUTPUT_SECONDS = 1.0
 _KILLED = 137
 """The exit code of a container that got SIGKILL."""
 _MEMORY_TRIES, _MEMORY_SECONDS = 10, 0.1
+"""How often, and how many seconds apart, the engine is asked whether a container was killed for lack of memory."""
 _Protocol = NetworkInfo.Protocol
 
 
@@ -94,10 +95,10 @@ class DockerContainer:
         await self._engine.create(name, request)
 
         attached = asyncio.Event()
-        output = asyncio.create_task(self._copy_output(attached, tty=tty))
+        output_task = asyncio.create_task(self._copy_output(attached, tty=tty))
         try:
             # Attach to the output before the start, so that none of it is lost.
-            await _wait_until_attached(attached.wait(), output)
+            await _wait_until_attached(attached.wait(), output_task)
             await self._engine.start(name)
 
             details = await self._inspect()
@@ -117,10 +118,10 @@ class DockerContainer:
             if self._place.has_cpu_weight:
                 with suppress(EngineError, OSError):  # it may have ended already
                     await correct_weight(self._engine, details, self._place.weighed_cpus)
-            code = await self._wait_for_exit(output, tty=tty)
+            exit_code = await self._wait_for_exit(output_task, tty=tty)
         finally:
-            output.cancel()
-        return await self._determine_outcome(code)
+            output_task.cancel()
+        return await self._determine_outcome(exit_code)
 
     async def stop(self, delivered: Callable[[], None]) -> None:
         """Ask the running container to stop, with SIGTERM or the stop signal of its image.

@@ -47,8 +47,9 @@ async def correct_weight(engine: Engine, details: dict[str, Any], cpus: float) -
 
 
 def _find_shares(cpus: float, convert: Callable[[int], int]) -> int:
-    """Return the smallest number of shares that `convert` turns into the weight for `cpus`."""
-    return _SHARES[min(bisect_left(_SHARES, cpu_weight(cpus), key=convert), len(_SHARES) - 1)]
+    """Return the smallest number of shares that `convert` turns into the weight for `cpus`, or else the maximum."""
+    index = bisect_left(_SHARES, cpu_weight(cpus), key=convert)
+    return _SHARES[min(index, len(_SHARES) - 1)]
 
 
 def _convert_linearly(shares: int) -> int:

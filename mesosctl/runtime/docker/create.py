@@ -184,8 +184,8 @@ def create_request(
         body["HostConfig"]["CgroupParent"] = place.shared_group.parent
     if place.process_limit:
         body["HostConfig"]["PidsLimit"] = place.process_limit
-    if drivers := _find_volume_driver(container):
-        body["HostConfig"]["VolumeDriver"] = drivers
+    if volume_driver := _find_volume_driver(container):
+        body["HostConfig"]["VolumeDriver"] = volume_driver
     if user := place.user or (command.user and _resolve_user(command.user)):
         body["User"] = user
     if place.working_directory:
@@ -201,9 +201,9 @@ def create_request(
         _apply_dns(body["HostConfig"], place.resolver)
 
     # Limit the size of the logs if the driver would not.
-    logging = body["HostConfig"].get("LogConfig", {})
-    if place.log_options and logging.get("Type", place.log_driver) == _UNBOUNDED_DRIVER:
-        options = place.log_options | logging.get("Config", {})
+    log_config = body["HostConfig"].get("LogConfig", {})
+    if place.log_options and log_config.get("Type", place.log_driver) == _UNBOUNDED_DRIVER:
+        options = place.log_options | log_config.get("Config", {})
         body["HostConfig"]["LogConfig"] = {"Type": _UNBOUNDED_DRIVER, "Config": options}
     return body
 
@@ -216,9 +216,10 @@ def _apply_dns(host_config: Json, resolver: ContainerResolver) -> None:
     file. Then only the DNS servers are set.
     """
     mode = host_config.get("NetworkMode") or "default"
+    # A bind is `source:target:options`.
     targets = [bind.split(":")[1] for bind in host_config["Binds"] if ":" in bind]
     targets += [mount.get("Target", "") for mount in host_config.get("Mounts", ())]
-    has_own_file = not {RESOLV_CONF, "/etc"}.isdisjoint(map(posixpath.normpath, targets))
+    has_own_file = any(posixpath.normpath(target) in (RESOLV_CONF, "/etc") for target in targets)
     needs_no_dns_settings = mode == "none" or mode.startswith("container:")
     if host_config.get("Dns") or has_own_file or needs_no_dns_settings:
         return
@@ -261,7 +262,8 @@ def _apply_command(body: Json, command: CommandInfo, *, replaces_entrypoint: boo
         body["Entrypoint"] = [command.value, *command.arguments[1:]]
         return
 
-    arguments = [*([command.value] if command.value is not None else []), *command.arguments]
+    program = [] if command.value is None else [command.value]
+    arguments = [*program, *command.arguments]
     if arguments:
         body["Cmd"] = arguments
 
@@ -273,7 +275,10 @@ def _apply_process_settings(body: Json, container: ContainerInfo) -> None:
         body["Tty"] = True
         if size := container.tty_info.window_size:
             host_config["ConsoleSize"] = [size.rows, size.columns]
-    for limit in container.rlimit_info.rlimits if container.rlimit_info else ():
+
+    rlimits = container.rlimit_info.rlimits if container.rlimit_info else ()
+    for limit in rlimits:
+        # For Docker, -1 means unlimited.
         soft, hard = (-1 if value is None else value for value in (limit.soft, limit.hard))
         name = str(limit.type).removeprefix("RLMT_").lower()
         host_config.setdefault("Ulimits", []).append({"Name": name, "Soft": soft, "Hard": hard})
@@ -355,11 +360,12 @@ def _locate_on_host(path: str, place: ContainerPlace) -> tuple[str, str, str]:
     Persistent volumes are mounted into the sandbox only inside the container. On the host, the same path is an ordinary
     directory, and data written there would not reach the next task.
     """
-    inside = PurePosixPath(posixpath.normpath(posixpath.join(place.mapped_sandbox, path)))
+    path_in_container = PurePosixPath(posixpath.normpath(posixpath.join(place.mapped_sandbox, path)))
     volumes = [bind.rsplit(":", 2) for bind in place.binds]
+    # Try the longest mount point first, because volumes may be nested.
     for directory, mounted_at, mode in sorted(volumes, key=lambda volume: -len(volume[1])):
-        if inside.is_relative_to(mounted_at):
-            return directory, "/".join(inside.relative_to(mounted_at).parts), mode
+        if path_in_container.is_relative_to(mounted_at):
+            return directory, "/".join(path_in_container.relative_to(mounted_at).parts), mode
     return place.sandbox, path, "rw"
 
 
@@ -369,9 +375,9 @@ def _refuse_link_out(directory: str, path: str) -> None:
     A fetched archive or a volume may contain a link to anywhere, and the engine would mount its target.
     """
     root = posixpath.realpath(directory)
-    written = posixpath.join(root, path)
-    real = posixpath.realpath(written)
-    if real != posixpath.normpath(written) and not real.startswith(f"{root}/"):
+    unresolved = posixpath.join(root, path)
+    resolved = posixpath.realpath(unresolved)
+    if resolved != posixpath.normpath(unresolved) and not resolved.startswith(f"{root}/"):
         raise RequestError(f"The path '{path}' of a volume is a link that leads out of the sandbox")
 
 

@@ -71,11 +71,10 @@ class Engine:
     async def ping(self) -> None:
         """Negotiate the version of the API. Raises EngineError if no engine answers."""
         async with self._send("GET", "/_ping") as answer:
-            api_version = re.fullmatch(r"(\d+)\.(\d+)", answer.headers.get("Api-Version", ""))
-        self._version = min(NEWEST, (int(api_version[1]), int(api_version[2]))) if api_version else NEWEST
-        self._lowers_file_limit = (
-            api_version is not None and (int(api_version[1]), int(api_version[2])) >= open_files.LOWERED_SINCE
-        )
+            match = re.fullmatch(r"(\d+)\.(\d+)", answer.headers.get("Api-Version", ""))
+        engine_version = (int(match[1]), int(match[2])) if match else None
+        self._version = min(NEWEST, engine_version) if engine_version else NEWEST
+        self._lowers_file_limit = engine_version is not None and engine_version >= open_files.LOWERED_SINCE
 
     async def info(self) -> EngineInfo:
         """Return what `docker info` shows, such as the drivers for logs and for control groups."""
@@ -113,7 +112,8 @@ class Engine:
     async def get_working_directory(self, image: str) -> str | None:
         """Return the working directory that an image sets, if any."""
         details = await self._call_or_none("GET", f"/images/{quote(image)}/json")
-        return ((details or {}).get("Config") or {}).get("WorkingDir") or None
+        config = (details or {}).get("Config") or {}
+        return config.get("WorkingDir") or None
 
     async def pull(self, image: str, login: Mapping[str, str] | None) -> None:
         """Pull an image. `login` has the credentials for the registry, as the API's AuthConfig object."""
@@ -183,7 +183,9 @@ class Engine:
         if (details := await self.inspect(name)) is None:
             return
 
-        memory, memory_and_swap = details["HostConfig"].get("Memory") or 0, details["HostConfig"].get("MemorySwap") or 0
+        memory = details["HostConfig"].get("Memory") or 0
+        memory_and_swap = details["HostConfig"].get("MemorySwap") or 0
+        # A negative value means unlimited swap, which needs no scaling.
         if "Memory" in resources and memory_and_swap >= 0:
             factor = memory_and_swap / memory if memory and memory_and_swap else _SWAP_FACTOR
             resources = {**resources, "MemorySwap": int(resources["Memory"] * factor)}
@@ -272,7 +274,8 @@ class Engine:
                 reader, writer = await asyncio.open_unix_connection(self._socket)
                 close_on_failure.callback(writer.close)
                 writer.write(request.encode())
-                status = int((await reader.readuntil(b"\r\n\r\n")).split()[1])
+                response_head = await reader.readuntil(b"\r\n\r\n")
+                status = int(response_head.split()[1])  # from "HTTP/1.1 STATUS …"
                 if status >= _BAD_REQUEST:
                     raise EngineError(_parse_error_message(await reader.readline()), status)
                 close_on_failure.pop_all()

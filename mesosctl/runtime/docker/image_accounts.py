@@ -47,10 +47,12 @@ class ImageAccounts(NamedTuple):
         return None if gid is None else Ids(ids.uid, gid)
 
     def service_uids(self) -> list[int]:
-        """Return the uids of the image's accounts to which a program that starts as root might switch."""
-        return sorted({ids.uid for ids in self.users.values() if 0 < ids.uid < _FIRST_RESERVED_UID})[
-            -_MAX_SERVICE_UIDS:
-        ]
+        """Return the uids of the image's accounts to which a program that starts as root might switch.
+
+        If there are too many, the highest are returned.
+        """
+        uids = sorted({ids.uid for ids in self.users.values() if 0 < ids.uid < _FIRST_RESERVED_UID})
+        return uids[-_MAX_SERVICE_UIDS:]
 
 
 async def read_accounts(engine: Engine, image: str, place: ContainerPlace) -> ImageAccounts:

@@ -199,7 +199,8 @@ def _apply_option(body: Json, name: str, value: str) -> None:
         _apply_file(body, name, value)
     elif name == "tmpfs":
         target, _, options = value.partition(":")
-        _resolve_path(body, "HostConfig.Tmpfs")[0].setdefault("Tmpfs", {})[target] = options
+        host_config, key = _resolve_path(body, "HostConfig.Tmpfs")
+        host_config.setdefault(key, {})[target] = options
     elif name == "expose":
         body.setdefault("ExposedPorts", {})[value if "/" in value else f"{value}/tcp"] = {}
     elif name == "publish":
@@ -237,10 +238,10 @@ def _apply_publish(body: Json, value: str) -> None:
     """Apply the option `publish`, whose value is `[[ip:][host port]:]container port[/protocol]`."""
     ports, _, protocol = value.partition("/")
     # Pad the missing parts, which are those on the left, with empty strings.
-    address, host, container = ("", "", *ports.rsplit(":", 2))[-3:]
-    if not container.isdigit() or (host and not host.isdigit()):
+    address, host_port, container_port = ("", "", *ports.rsplit(":", 2))[-3:]
+    if not container_port.isdigit() or (host_port and not host_port.isdigit()):
         raise ValueError(f"'{value}' is not a mapping of one port")
-    publish(body, int(container), host, protocol or "tcp", address)
+    publish(body, int(container_port), host_port, protocol or "tcp", address)
 
 
 def publish(body: Json, container_port: int, host_port: str, protocol: str, address: str = "") -> None:
