@@ -1,12 +1,13 @@
 """A client of Marathon's `/v2/volumes`, which stops and moves instances so that mesosctl can copy their volumes.
 
-Backups, restores and moves of persistent volumes use it. Its words are:
+Backups, restores and moves of persistent volumes use it. Words used here:
 
     resident       an instance of an app or a pod that has persistent volumes
     hold           keeps a resident stopped; a hold with a *lease* ends by itself unless it is renewed
-    site, spare    the volumes that the instance uses, and a second set on another agent during a move
+    site           the volumes that the instance uses, and the agent that they are on
+    spare          a second set of volumes on another agent, during a move
     suspended      the app was scaled down, and the instance keeps its volumes without running
-    incarnation    the number of the instance's current or next task
+    incarnation    the number of the instance's current or next task; it grows with each restart or crash
 
 To move an instance, a caller asks for a spare (`move`), holds the instance, copies the data, and calls `switch` and
 then `finish`. The server's side is in `runtime/marathon/core/residents.py`.
@@ -109,15 +110,15 @@ class Residents:
     def add(self, app: str, reason: str, seconds: float | None = LEASE_SECONDS, *, host: str = "") -> Resident:
         """Add an instance that is suspended and held, and return it.
 
-        It gets volumes, which the app uses when it is next scaled up. They are on the agent with the host name `host`,
-        or on any agent if that is empty.
+        The instance gets volumes, which the app uses when it is next scaled up. The volumes are on the agent with the
+        host name `host`, or on any agent if `host` is empty. `seconds` is the lease of the hold.
         """
         call = {"app": app, "reason": reason, "seconds": seconds} | ({"host": host} if host else {})
         document = self._marathon.request("POST", PATH, call)
         return decode_answer(document, Resident, self._marathon.url)
 
     def hold(self, instance: str, reason: str, seconds: float | None = None) -> None:
-        """Keep the instance stopped until `release`, or for `seconds`. If it has no volumes yet, it gets them."""
+        """Keep the instance stopped until `release`, or for `seconds`. An instance without volumes gets them now."""
         self._post_step(instance, "hold", {"reason": reason, "seconds": seconds})
 
     def release(self, instance: str, reason: str = "") -> None:
@@ -140,12 +141,13 @@ class Residents:
 
     @contextmanager
     def keep_stopped(self, instance: str, reason: str) -> Iterator[Resident]:
-        """Keep the instance stopped during a `with` block. Raises at the end if a task has started in spite of the
-        hold.
+        """Keep the instance stopped during a `with` block.
+
+        Raises at the end of the block if a task has started in spite of the hold.
         """
         with self.hold_with_lease(instance, reason) as resident:
             yield resident
-            # Marathon refuses this last renewal if the incarnation has changed.
+            # Marathon refuses this last renewal if the incarnation has changed, which means that a task has started.
             self._post_step(instance, "hold", _make_renewal(resident, reason))
 
     @contextmanager
@@ -160,7 +162,7 @@ class Residents:
             with self._renew_in_background(resident, reason):
                 yield resident
         except BaseException:
-            # Try only once. If that fails, the hold ends when its lease expires.
+            # Try to release the hold only once, without retries. If that fails, the hold ends when its lease expires.
             with suppress(MesosctlError):
                 Residents(self._marathon, patience=0).release(instance, reason)
             raise
@@ -208,8 +210,9 @@ class Residents:
         self._post_step(instance, "cancel", {})
 
     def give_up(self, instance: str, host: str) -> None:
-        """Give up the instance's volumes on the agent with this host name. If it has no others, the app gets empty
-        ones.
+        """Give up the instance's volumes on the agent with this host name.
+
+        If the instance has no volumes on another agent, the app gets new, empty volumes.
         """
         with suppress(NotFound):
             self._post_step(instance, "give-up", {"host": host})
@@ -240,7 +243,7 @@ class Residents:
     def wait(
         self, instance: str, holds: Callable[[Resident], bool], state: str, renew: Callable[[], None] = lambda: None
     ) -> Resident:
-        """Poll the instance until `holds` is true for it, and return it. Raises ResidentTimeout.
+        """Poll the instance until `condition` is true for it, and return it. Raises ResidentTimeout.
 
         `state` describes the awaited state for the error message. `renew` is called before each poll.
         """
@@ -288,8 +291,9 @@ def select_bound_to(residents: Sequence[Resident], hostnames: Collection[str]) -
 
 
 def _can_return(resident: Resident) -> bool:
-    """Check whether the instance has switched to a copy but never run there, so that its original is still up to
-    date.
+    """Check whether the instance can still return to its original volumes.
+
+    That is so if it has switched to a copy but has never run there, because the original is then still up to date.
     """
     return resident.awaits_first_start and resident.stopped
 

@@ -143,9 +143,7 @@ class Tail:
         return data
 
     def _read(self, offset: int, length: int) -> tuple[int, bytes]:
-        """Return the file's size, and up to `length` bytes from `offset`. A file that does not exist yet counts as
-        empty.
-        """
+        """Return the file's size, and up to `length` bytes from `offset`. A missing file counts as empty."""
         call = {"type": "READ_FILE", "read_file": {"path": self._path, "offset": offset, "length": length}}
         answer = self._server.request("POST", "/api/v1", call)
         if answer.status == 404:

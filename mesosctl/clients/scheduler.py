@@ -1,7 +1,7 @@
 """A minimal Mesos scheduler, with which mesosctl's health checks launch short test tasks ("probes") on agents.
 
-Its framework lives only as long as its connection, so the master kills the tasks even if mesosctl crashes. It speaks
-the v1 scheduler API in JSON (docs/scheduler-http-api.md of Apache Mesos).
+The scheduler's framework lives only as long as its connection, so the master kills the tasks even if mesosctl crashes.
+The scheduler speaks the v1 scheduler API in JSON (docs/scheduler-http-api.md of Apache Mesos).
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ Json = dict[str, Any]
 PATH = "/api/v1/scheduler"
 SUBSCRIBE_SECONDS = 15.0
 _NOT_LEADING = (307, 503)
+"""The HTTP statuses of a master that is not the leader."""
 
 
 class TransientFramework:
@@ -89,9 +90,7 @@ class TransientFramework:
             raise MesosctlError(f"the master refuses {kind}: {answer.body.decode(errors='replace').strip()}")
 
     def _subscribe(self) -> http.client.HTTPResponse:
-        """Send SUBSCRIBE to each master until the leader accepts it, and return the response, which streams the
-        events.
-        """
+        """Send SUBSCRIBE to each master until the leader accepts it, and return the response: the stream of events."""
         failure = MesosctlError("no master leads")
         for url in self._masters:
             self._stream = self._connect(url)

@@ -37,9 +37,9 @@ class SecretClient:
         return self._put(name, SecretUpdate(base64=value), force=force)
 
     def roll_back(self, secret: SecretStatus) -> SecretStatus:
-        """Restore the secret's previous value. Raises Exists if the secret has been set again since `secret` was read.
+        """Restore the secret's previous value. Repeating the call is harmless.
 
-        Repeating the call is harmless.
+        If the secret has been set again since `secret` was read, this raises Exists, the client's error for a conflict.
         """
         return self._put(secret.name, SecretUpdate(rollback=secret.changed_at), force=False)
 

@@ -30,7 +30,17 @@ RESTARTED = "MESOSCTL_RESTARTED_AT"
 Marathon has no call that restarts a pod, but it replaces the instances when a label changes.
 """
 OWN_LABELS = (RESTARTED, SUSPENDED, KEPT_VOLUMES)
+"""The labels that mesosctl sets itself.
+
+They record a pod's restart, an app that a rollback or a restore has scaled to zero, and the added or enlarged volumes
+that a rollback has kept.
+"""
 _SELECTOR_TERM = re.compile(r"((?:\\.|[^\s=!,\\])+)\s*(?:(==|!=)((?:\\.|[^,\\])+)|(in|notin)\s*\(([^)]*)\))?")
+"""Matches one term of a label selector: `NAME`, `NAME==VALUE`, `NAME!=VALUE`, `NAME in (A,B)` or `NAME notin (A,B)`.
+
+Its groups are the name, `==` or `!=`, the value, `in` or `notin`, and the list of values. A backslash escapes the next
+character.
+"""
 
 
 def is_pod(spec: Spec) -> bool:
@@ -77,7 +87,10 @@ def without_labels(spec: Spec, *names: str) -> Spec:
 
 
 def suspend_for_rollback(spec: Spec) -> Spec:
-    """Return the definition scaled to zero, with a label that makes the next deployment of it resume it."""
+    """Return the definition scaled to zero, with a label that marks it as suspended by a rollback.
+
+    The label makes the next deployment start the app again (see `build_replacement`).
+    """
     return {**with_instances(spec, 0), "labels": {**labels_of(spec), SUSPENDED: "rollback"}}
 
 
@@ -88,9 +101,11 @@ def is_suspended_by_rollback(spec: Spec) -> bool:
 def build_replacement(present: Spec, spec: Spec) -> Spec:
     """Return `spec` completed with what it inherits from the `present` definition that it replaces.
 
-    It inherits the number of instances unless it states one, the role that newer Marathons assign, and mesosctl's own
-    labels, whose removal would restart it. If a rollback has suspended the present definition, the replacement resumes
-    it instead: it inherits no labels, and has one instance by default.
+    `spec` inherits the number of instances unless it states one, and the role that newer Marathons assign. It also
+    inherits mesosctl's own labels, because removing a label would restart the app.
+
+    If a rollback has suspended the present definition, the replacement resumes the app instead. It then inherits no
+    labels, and has one instance by default.
     """
     spec = without_labels(definition_of(spec), *OWN_LABELS)
     resumes = is_suspended_by_rollback(present)
@@ -107,6 +122,7 @@ def list_group_members(group: Spec) -> list[Definition]:
     """Return the definitions of a group, given as Marathon reports it, and of all apps, pods and groups in it."""
     from mesosctl.definitions.files import Definition, assign_id
 
+    # `assign_id` makes the ids of the members absolute. The empty `groups` marks the document as a group.
     return assign_id(Definition("Marathon", {"groups": [], **group}), None).members
 
 
@@ -174,7 +190,8 @@ def update(marathon: MarathonClient, spec: Spec, fields: Spec, *, force: bool, w
 def make_scaling_fields(spec: Spec, count: int) -> Spec:
     """Return the fields to pass to `update` in order to set the number of instances."""
     fields = with_instances(definition_of(spec) if is_pod(spec) else {}, count)
-    # Remove the label of a suspended app only when scaling from or to zero, when that restarts no instance.
+    # Changing a label restarts the instances. So remove the label of a suspended app only when scaling from or to zero,
+    # where no instance would be restarted.
     if SUSPENDED in labels_of(spec) and 0 in (count, instances_of(spec)):
         fields["labels"] = without_labels(spec, SUSPENDED)["labels"]
     return fields

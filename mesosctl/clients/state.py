@@ -3,7 +3,8 @@
 Commands use it to show, wait for and move instances without regard to whether they belong to an app or a pod. It covers
 the instances and their addresses, why some are waiting to be launched, and the last failure.
 
-mesosctl's own Marathon sends a `diagnosis` with the status and its cause. For other Marathons, these are derived here.
+mesosctl's own Marathon sends a `diagnosis` with the app's status and the cause of that status. For other Marathons,
+this module derives both.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ WORDS = {
 
 @frozen()
 class Reason:
-    """One reason why Marathon declined offers, with how many of the offers that it processed were declined for it."""
+    """One reason why Marathon declined offers. Of the `processed` offers, `declined` were declined for this reason."""
 
     words: str
     declined: int
@@ -93,6 +94,7 @@ class Instance:
     """A task of an app, or an instance of a pod."""
 
     task: str
+    """The id of the task, or of the pod's instance."""
     state: str
     host: str
     ports: tuple[int, ...] = ()
@@ -103,6 +105,7 @@ class Instance:
     outdated: bool = False
     """Whether the instance runs an older configuration than the app's current one."""
     since: str = ""
+    """When it was started or staged. For a pod, when its status last changed."""
     version: str = ""
     containers: tuple[str, ...] = ()
     """For a pod, the ids of its containers' tasks. `task` is then the id of the instance."""
@@ -183,7 +186,7 @@ class AppState:
 
     id: str
     spec: Spec = field(compare=False, repr=False)
-    """Its definition, as `ShownSpec.spec`."""
+    """Its definition. For an app, this includes the state fields that Marathon adds."""
     wanted: int
     """The number of instances that its definition asks for."""
     instances: tuple[Instance, ...]
@@ -195,7 +198,10 @@ class AppState:
     version: str
     deployments: tuple[str, ...]
     actions: tuple[str, ...]
-    """What each deployment is doing to it, such as `ScaleApplication`, or `Wait` if only another step concerns it."""
+    """What each deployment is doing to it, such as `ScaleApplication`.
+
+    It is `Wait` if the deployment's current step is about other apps.
+    """
     waiting: Waiting | None
     failure: TaskFailure | None
     diagnosis: Diagnosis | None = None
@@ -256,7 +262,7 @@ class AppState:
         return self.diagnosis.urls if self.diagnosis else ()
 
     def required_urls(self, state: UrlState) -> list[AppUrl]:
-        """Return those of the URLs that its labels require to be served, and that are in this state."""
+        """Return the URLs that are in this state, among those that the app's labels require to be served."""
         return [url for url in self.urls if url.required and url.state == state]
 
     def instance(self, name: str) -> Instance:
@@ -418,8 +424,8 @@ def _build_pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, a
     spec = shown.spec
     checked = any(container.get("healthCheck") for container in spec.get("containers") or ())
 
-    # A pod's status does not say which of its versions only scaled it, so versions do not show which instances are
-    # outdated. Take their number from the diagnosis, and assume that they are the oldest.
+    # A pod gets a new version even when it is only scaled, so an instance with an old version need not be outdated.
+    # Take the number of outdated instances from the diagnosis, and assume that they are the oldest.
     launched = [instance for instance in pod.instances if instance.containers]
     launched.sort(key=lambda instance: (instance.spec_reference, instance.status_since))
     reserved = [instance for instance in pod.instances if instance.agent_hostname and not instance.containers]
@@ -451,8 +457,8 @@ def _build_pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, a
 def _mark_if_host_absent(instance: Instance, diagnosis: Diagnosis | None) -> Instance:
     """Return the instance, marked as unreachable if its agent has not come back since a failover of the Mesos master.
 
-    Marathon keeps reporting the last known state for the sake of load balancers. Users must not mistake it for the
-    current one.
+    For such an instance, Marathon keeps reporting the last known state, so that load balancers keep it. Users must not
+    mistake that for the current state.
     """
     if diagnosis and instance.host in diagnosis.absent_hosts:
         return replace(instance, state="TASK_UNREACHABLE", healthy=None)
@@ -540,7 +546,7 @@ def _read_crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
         at=failing.at,
     )
 
-    # Earlier releases do not count the crashes in a row, so the average for each instance stands in for them.
+    # Earlier releases of mesosctl's Marathon do not count the crashes in a row. Use the average per instance then.
     average = math.ceil(failing.crashes / max(failing.instances, 1))
     return CrashLoop(failing.in_a_row or average, last)
 

@@ -30,13 +30,14 @@ Input = bytes | Size | None
 """One piece of input: data, `b""` for the end of the input, a new terminal size, or None for a heartbeat."""
 
 SHELL = ("/bin/sh", "-c", "command -v bash >/dev/null && exec bash; exec /bin/sh")
+"""The command that starts bash if the container has it, and otherwise sh."""
 SILENCE_SECONDS = 100.0
 """How long the output may be silent before the connection counts as lost. Agents send a heartbeat every 30 seconds."""
 _RECORDS = "application/recordio"
 _JSON = "application/json"
 _AGENT_STATE = "mesosctl nodes shows the state of the agent"
 _CANNOT_RUN = {"No such file or directory": 127, "Permission denied": 126, "Exec format error": 126}
-"""The exit codes that a shell has for these errors."""
+"""The exit code that a shell has for each error in starting a program."""
 
 
 class SessionError(MesosctlError):
@@ -73,10 +74,12 @@ def choose_instance(state: AppState, name: str | None) -> Instance:
 
 
 def choose_task(id: str, instance: Instance, container: str | None, running: Callable[[str], bool]) -> tuple[str, str]:
-    """Return the id of the task to enter, and the name of its container if it is in a pod, or else "".
+    """Return the id of the task to enter, and the name of its container in a pod. For an app, that name is "".
 
-    Without a `container`, a pod's first running container is chosen. `running` checks a task id. Raises UsageError.
+    `id` is the app or pod. Without a `container`, a pod's first running container is chosen. `running` tells whether
+    the task with a given id is running. Raises UsageError.
     """
+    # The task id of a pod's container is the instance's id, a dot, and the container's name, perhaps with a suffix.
     tasks = {task.removeprefix(f"{instance.task}.").partition(".")[0]: task for task in instance.containers}
     if not tasks and container:
         raise UsageError(f"{id} is an app, and only pods have named containers", fix="leave out --container")
@@ -98,8 +101,8 @@ def running_containers(agent_state: Json) -> dict[str, ContainerId]:
                 container_ids = [
                     (status.get("container_status") or {}).get("container_id") for status in task.get("statuses") or ()
                 ]
-                # Use the newest status. The first one of a pod's task names its executor's container, whose user may be
-                # root.
+                # Use the newest status that has a container id. The first status of a pod's task names the executor's
+                # container, whose user may be root. If no status has an id, fall back to the executor's container.
                 if task.get("state") in ("TASK_RUNNING", "TASK_KILLING"):
                     newest = next(filter(None, reversed(container_ids)), {"value": executor["container"]})
                     containers[task["id"]] = ContainerId(newest)
@@ -192,8 +195,9 @@ class TaskSession:
         self._input_failure = ""
 
     def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None:
-        """Start the command with these environment variables. With a `size`, it gets a terminal. Raises
-        MesosctlError.
+        """Start the command with these environment variables. With a `size`, it gets a terminal.
+
+        Raises MesosctlError.
         """
         environment = {"variables": [{"name": name, "value": value} for name, value in variables.items()]}
         info = {"shell": False, "value": command[0], "arguments": list(command), "environment": environment}

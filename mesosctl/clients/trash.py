@@ -50,7 +50,10 @@ class StoredVolume(Volume):
     """When a live volume was created, or when the volume of an entry was destroyed."""
     expires: float | None = None
     claim: str = ""
-    """For an entry, a prefix of persistence ids. The next such volume on its disk starts with the entry's data."""
+    """For an entry, a prefix of persistence ids, or "".
+
+    The next new volume on the entry's disk whose id has this prefix starts with the entry's data.
+    """
     empty: bool = False
     used_by: tuple[str, ...] = ()
     """The ids of the executors that use it."""
@@ -61,7 +64,7 @@ class StoredVolume(Volume):
     trash_limit: float | None = None
     """The fraction of the disk in use at which the agent may empty the trash."""
     young_trash_room: int | None = None
-    """The `trash_room` that applies during the data's first day in the trash.
+    """The limit that replaces `trash_room` during the data's first day in the trash.
 
     It is None after that day, and for agents up to release 0.6.0.
     """
@@ -142,7 +145,7 @@ class Inbox:
     volume: Volume
     entry: str
     path: str
-    """The directory on the host to write them to."""
+    """The directory on the host to which the new data is written."""
 
 
 class Trash:
@@ -153,8 +156,9 @@ class Trash:
         self._connect = connect
 
     def holdings(self, hosts: Sequence[Host] | None = None, *, measure: bool = False) -> list[Holdings]:
-        """Return what is on each agent among `hosts`, by default all. With `measure`, they report each volume's
-        size.
+        """Return what is on each agent among `hosts`, by default on all agents.
+
+        With `measure`, the agents also report how much of each volume is used.
         """
         reports = ask_agents(self._cluster, self._connect, hosts)
         with ThreadPoolExecutor(PARALLEL) as pool:
@@ -163,7 +167,8 @@ class Trash:
     def holdings_of(self, apps: Sequence[Json]) -> list[Holdings]:
         """Return the tasks and live volumes of these apps and pods, for each agent.
 
-        If all are apps without volumes, only the hosts of their tasks are asked.
+        `apps` are their JSON as Marathon reports it. If all are apps without volumes, only the hosts of their tasks are
+        asked.
         """
         asks_all = any(has_volumes(app) or is_pod(app) for app in apps)
         task_hosts = {task.get("host") for app in apps for task in app.get("tasks") or ()}
@@ -184,8 +189,9 @@ class Trash:
         self._request(entry.host, "POST", "/trash/restore", call)
 
     def claim(self, entry: StoredVolume, prefix: str) -> None:
-        """Let the next volume on the entry's disk whose persistence id begins with `prefix` start with the entry's
-        data.
+        """Keep an entry's data for a future volume.
+
+        The next volume on the entry's disk whose persistence id begins with `prefix` will start with that data.
         """
         self._request(entry.host, "POST", "/trash/restore", {"entry": entry.entry, "claim": prefix})
 
@@ -278,6 +284,7 @@ def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
         *(task for kind in ("pending_tasks", "queued_tasks", "launched_tasks") for task in tasks.get(kind, ())),
         *(executor["executor_info"] for executor in executors),
     ]
+
     holders: dict[str, set[str]] = {}
     for user in users:
         executor = (user.get("executor_id") or user["task_id"])["value"]
