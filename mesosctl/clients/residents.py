@@ -158,7 +158,10 @@ class Residents:
         ends with `switch`, which makes that check itself.
         """
         try:
-            resident = self.wait(instance, _is_stopped, "stopped", lambda: self.hold(instance, reason, LEASE_SECONDS))
+            # The hold is requested before each poll, which also renews its lease while the task stops.
+            resident = self.wait(
+                instance, _is_stopped, "stopped", renew=lambda: self.hold(instance, reason, LEASE_SECONDS)
+            )
             with self._renew_in_background(resident, reason):
                 yield resident
         except BaseException:
@@ -174,7 +177,8 @@ class Residents:
 
         The thread has its own connections, because the block may talk to Marathon too.
         """
-        ended, marathon = threading.Event(), self._marathon.duplicate()
+        ended = threading.Event()
+        marathon = self._marathon.duplicate()
 
         def renew() -> None:
             while not ended.wait(LEASE_SECONDS / _RENEWALS_PER_LEASE):
@@ -226,10 +230,11 @@ class Residents:
         before this wait do not count, because the app may have been repaired since.
         """
         first_incarnation = self.get(instance).incarnation
-        ready_since: dict[int, float] = {}
+        ready_since: dict[int, float] = {}  # when each incarnation was first seen to be ready
 
         def is_proven(resident: Resident) -> bool:
-            if resident.ready and not (with_readiness_checks and resident.awaits_readiness):
+            awaits_checks = with_readiness_checks and resident.awaits_readiness
+            if resident.ready and not awaits_checks:
                 since = ready_since.setdefault(resident.incarnation, time.monotonic())
                 return resident.has_health_checks or time.monotonic() - since >= UNCHECKED_SECONDS
             if (resident.suspended and resident.stopped) or resident.launch_error:
@@ -241,7 +246,7 @@ class Residents:
         return self.wait(instance, is_proven, "ready" if with_readiness_checks else "healthy")
 
     def wait(
-        self, instance: str, holds: Callable[[Resident], bool], state: str, renew: Callable[[], None] = lambda: None
+        self, instance: str, condition: Callable[[Resident], bool], state: str, renew: Callable[[], None] = lambda: None
     ) -> Resident:
         """Poll the instance until `condition` is true for it, and return it. Raises ResidentTimeout.
 
@@ -254,7 +259,7 @@ class Residents:
             renew()
             resident = self.get(instance)
             app = resident.app
-            return resident if holds(resident) else None
+            return resident if condition(resident) else None
 
         if awaited := wait_until(resident_if_it_holds, timeout=self._timeout, interval=POLL_SECONDS):
             return awaited
@@ -273,7 +278,7 @@ class Residents:
         """Ask Marathon for one step on an instance, such as `hold` or `switch`."""
         try:
             self._retry_during_election(lambda: self._marathon.request("POST", _step_path(instance, name), call))
-        except Exists as conflict:
+        except Exists as conflict:  # the client's error for status 409
             raise MarathonError(conflict.what, where=conflict.where, fix="run this again once that is over") from None
 
     def _retry_during_election(self, request: Callable[[], Answer]) -> Answer:

@@ -59,6 +59,7 @@ class Agents:
                 answer = server.get("/slaves")
                 server.close()
                 if answer.status == 200:
+                    # An agent's `pid` is its libprocess address, such as `slave(1)@10.0.0.4:5051`.
                     scheme = url.partition("://")[0]
                     return {
                         agent["id"]: f"{scheme}://{agent['pid'].rpartition('@')[2]}"
@@ -72,7 +73,9 @@ class Agents:
 def _parse_agent_entries(answer: HttpAnswer) -> Iterator[Json]:
     """Yield the well-formed entries of a response from the master's `/slaves`."""
     document = answer.json
-    for agent in document.get("slaves") or () if isinstance(document, dict) else ():
+    if not isinstance(document, dict):
+        return
+    for agent in document.get("slaves") or ():
         if isinstance(agent, dict) and isinstance(agent.get("id"), str) and isinstance(agent.get("pid"), str):
             yield agent
 
@@ -93,7 +96,7 @@ class Tail:
     def last(self, lines: int) -> list[str]:
         """Return the last `lines` complete lines of the file. Raises SandboxError or TransportError."""
         self._path = f"{self._find_sandbox()}/{self._name}"
-        size, _ = self._read(0, 0)
+        size, _ = self._read(offset=0, length=0)
 
         # Read backwards, a chunk at a time, until there are enough lines.
         data = b""
@@ -129,7 +132,8 @@ class Tail:
 
     def _split_lines(self, data: bytes) -> list[str]:
         """Decode more data and return the lines that it completes. An incomplete line is kept for the next call."""
-        *lines, self._partial_line = (self._partial_line + self._decoder.decode(data)).split("\n")
+        text = self._partial_line + self._decoder.decode(data)
+        *lines, self._partial_line = text.split("\n")
         return lines
 
     def _read_range(self, start: int, end: int) -> bytes:

@@ -80,7 +80,9 @@ class TransientFramework:
 
         Several threads may do this at once.
         """
-        body = {"framework_id": self._id, "type": kind, **({kind.lower(): fields} if fields else {})}
+        body: Json = {"framework_id": self._id, "type": kind}
+        if fields:
+            body[kind.lower()] = fields
         server = self._connect(self.leader)
         try:
             answer = server.request("POST", PATH, body, headers=self._headers)

@@ -49,12 +49,13 @@ def is_pod(spec: Spec) -> bool:
 
 def has_volumes(spec: Spec) -> bool:
     """Check whether an app or a pod has persistent volumes, which Marathon releases when it is destroyed."""
-    volumes = (spec if is_pod(spec) else spec.get("container") or {}).get("volumes")
+    section = spec if is_pod(spec) else spec.get("container") or {}
+    volumes = section.get("volumes")
     return any("persistent" in volume for volume in volumes or ())
 
 
 def instances_of(spec: Spec, default: int = 1) -> int:
-    count = ((spec.get("scaling") or {}) if is_pod(spec) else spec).get("instances")
+    count = stated_instances(spec)
     return count if isinstance(count, int) else default
 
 
@@ -71,7 +72,8 @@ def definition_of(spec: Spec) -> Spec:
 
 def stated_instances(spec: Spec) -> int | None:
     """Return the number of instances that a definition asks for, or None if it does not say."""
-    count: int | None = ((spec.get("scaling") or {}) if is_pod(spec) else spec).get("instances")
+    section = (spec.get("scaling") or {}) if is_pod(spec) else spec
+    count: int | None = section.get("instances")
     return count
 
 
@@ -144,7 +146,8 @@ def has_labels(labels: Mapping[str, str], selector: str) -> bool:
 
         # A term without an operator only requires that the label exists.
         must_be_among_choices = operator in ("==", "in")
-        if operator and (label_value in choices) != must_be_among_choices:
+        is_among_choices = label_value in choices
+        if operator and is_among_choices != must_be_among_choices:
             return False
     return True
 
@@ -183,7 +186,9 @@ def fetch_version(marathon: MarathonClient, spec: Spec, version: str) -> Spec:
 def update(marathon: MarathonClient, spec: Spec, fields: Spec, *, force: bool, whole: bool = False) -> Deployment:
     """Set fields of the app or pod `spec`. With `whole`, all other fields are reset to their defaults."""
     if is_pod(spec):
-        return marathon.update_pod({**({} if whole else definition_of(spec)), **fields, "id": spec["id"]}, force=force)
+        # A pod has no partial update, so the fields that stay must be sent too.
+        kept_fields = {} if whole else definition_of(spec)
+        return marathon.update_pod({**kept_fields, **fields, "id": spec["id"]}, force=force)
     return marathon.update(spec["id"], fields, force=force, whole=whole)
 
 
@@ -215,7 +220,7 @@ def destroy(marathon: MarathonClient, spec: Spec, *, force: bool) -> Deployment:
 
 def kill(marathon: MarathonClient, id: str, instance: Instance) -> None:
     """Kill an instance. Marathon replaces it, and its volumes stay."""
-    if instance.containers:
+    if instance.containers:  # only a pod's instance has these
         marathon.kill_pod_instance(id, instance.task)
     else:
         marathon.kill([instance.task])

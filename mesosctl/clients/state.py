@@ -351,7 +351,7 @@ class AppState:
 
 
 def build_states(
-    shown: Iterable[ShownSpec], queue: Iterable[QueueAnswer] = (), deployments: Sequence[DeploymentAnswer] = ()
+    apps_and_pods: Iterable[ShownSpec], queue: Iterable[QueueAnswer] = (), deployments: Sequence[DeploymentAnswer] = ()
 ) -> dict[str, AppState]:
     """Return the state of each of these apps and pods, by id.
 
@@ -361,11 +361,12 @@ def build_states(
     actions = _collect_current_actions(deployments)
 
     states_by_id: dict[str, AppState] = {}
-    for spec in shown:
-        if isinstance(spec.answer, PodAnswer):
-            states_by_id[spec.id] = _build_pod_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
+    for app_or_pod in apps_and_pods:
+        id, answer = app_or_pod.id, app_or_pod.answer
+        if isinstance(answer, PodAnswer):
+            states_by_id[id] = _build_pod_state(app_or_pod, answer, queued.get(id), actions.get(id, {}))
         else:
-            states_by_id[spec.id] = _build_app_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
+            states_by_id[id] = _build_app_state(app_or_pod, answer, queued.get(id), actions.get(id, {}))
     return states_by_id
 
 
@@ -384,7 +385,9 @@ def _collect_current_actions(deployments: Iterable[DeploymentAnswer]) -> dict[st
     return actions
 
 
-def _build_app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, actions: Mapping[str, str]) -> AppState:
+def _build_app_state(
+    reported: ShownSpec, app: AppAnswer, queued: Waiting | None, actions: Mapping[str, str]
+) -> AppState:
     """Return the state of an app. `actions` has what each deployment is doing to it, by deployment id."""
     unready = {result.task_id for result in app.readiness_check_results if not result.ready}
     tasks = sorted((task for task in app.tasks if not _is_only_reserved(task)), key=lambda task: task.staged_at or "")
@@ -403,7 +406,7 @@ def _build_app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, a
 
     return AppState(
         id=app.id,
-        spec=shown.spec,
+        spec=reported.spec,
         wanted=app.instances,
         instances=tuple(_mark_if_host_absent(_build_app_instance(task, app, unready), app.diagnosis) for task in tasks),
         reserved=tuple(reserved),
@@ -419,9 +422,11 @@ def _build_app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, a
     )
 
 
-def _build_pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions: Mapping[str, str]) -> AppState:
+def _build_pod_state(
+    reported: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions: Mapping[str, str]
+) -> AppState:
     """Return the state of a pod. `actions` has what each deployment is doing to it, by deployment id."""
-    spec = shown.spec
+    spec = reported.spec
     checked = any(container.get("healthCheck") for container in spec.get("containers") or ())
 
     # A pod gets a new version even when it is only scaled, so an instance with an old version need not be outdated.
@@ -496,12 +501,15 @@ def _build_app_instance(task: AppTask, app: AppAnswer, unready: Collection[str])
 def _build_pod_instance(instance: PodInstanceState, *, checked: bool, outdated: bool) -> Instance:
     """Convert an instance of a pod. Its state is TASK_RUNNING only if all its unfinished containers are running."""
     # A container that has finished, such as one that prepares files, does not end its pod.
-    task_states = {container.status for container in instance.containers} - {"TASK_FINISHED"} or {"TASK_FINISHED"}
+    unfinished_states = {container.status for container in instance.containers} - {"TASK_FINISHED"}
+    task_states = unfinished_states or {"TASK_FINISHED"}
+    # Any other state wins over TASK_RUNNING. Among several, `min` only makes the choice repeatable.
+    state = min(task_states - {"TASK_RUNNING"}, default="TASK_RUNNING")
     endpoints = (endpoint for container in instance.containers for endpoint in container.endpoints)
 
     return Instance(
         task=instance.id,
-        state=min(task_states - {"TASK_RUNNING"}, default="TASK_RUNNING"),
+        state=state,
         host=instance.agent_hostname,
         ports=tuple(endpoint.allocated_host_port for endpoint in endpoints if endpoint.allocated_host_port),
         agent=instance.agent_id,
@@ -554,9 +562,11 @@ def _read_crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
 def _read_queue_item(item: QueueAnswer) -> Waiting:
     offers = item.processed_offers_summary
     reasons = offers.reject_summary_last_offers or offers.reject_summary_launch_attempt
+    # `delay` must not be 0 while Marathon is backing off, even if no whole second is left.
+    delay = 0.0 if item.delay.overdue else (item.delay.time_left_seconds or 1.0)
     return Waiting(
         count=item.count,
-        delay=0.0 if item.delay.overdue else item.delay.time_left_seconds or 1.0,
+        delay=delay,
         offers=offers.processed_offers_count,
         reasons=tuple(_read_decline_reason(reason) for reason in reasons if reason.declined),
         diagnosis=item.diagnosis,

@@ -65,7 +65,7 @@ def measure_usage(connect: Callable[[str], HttpServer], urls: Mapping[str, str])
 
     before = ask_all(list(urls), "/monitor/statistics", list[_Executor])
     systems = ask_all(list(before), "/system/stats.json", _System)
-    if any(before.values()):
+    if any(before.values()):  # without any executor, there is no CPU time to measure
         time.sleep(INTERVAL_SECONDS)
     after = ask_all(list(before), "/monitor/statistics", list[_Executor])
     return {
@@ -108,4 +108,6 @@ def _compute_cpu_usage(first: _Statistics, last: _Statistics) -> float | None:
 def _sum_known(amounts: Sequence[float | None]) -> float | None:
     """Add up the amounts that were measured. Return None if there are containers but none of them was measured."""
     known = [amount for amount in amounts if amount is not None]
-    return sum(known) if known or not amounts else None
+    if amounts and not known:
+        return None
+    return sum(known)

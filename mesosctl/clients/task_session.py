@@ -86,7 +86,11 @@ def choose_task(id: str, instance: Instance, container: str | None, running: Cal
     if not tasks:
         return instance.task, ""
 
-    name = container or next((name for name, task in tasks.items() if running(task)), next(iter(tasks)))
+    name = container
+    if not name:
+        running_names = (name for name, task in tasks.items() if running(task))
+        first_name = next(iter(tasks))
+        name = next(running_names, first_name)
     if name not in tasks:
         raise UsageError(f"{id} has no container {name}", fix=f"choose one of: {', '.join(tasks)}")
     return tasks[name], name
@@ -238,7 +242,7 @@ class TaskSession:
         headers = {"Content-Type": _RECORDS, "Message-Content-Type": _JSON, "Accept": _JSON}
         try:
             with closing(self._agent.connect()) as server:
-                answer = server.open("POST", "/api/v1", records(), headers, None)
+                answer = server.open("POST", "/api/v1", records(), headers, seconds=None)
                 if answer.status != 200:
                     raise self._agent.make_error(answer.status, answer.read())
         except (MesosctlError, OSError, http.client.HTTPException) as error:
@@ -266,7 +270,8 @@ class TaskSession:
         if status is None:
             raise SessionError("the command has ended, but its exit code is unknown", where=self._agent.host)
         code = os.waitstatus_to_exitcode(status)
-        code = code if code >= 0 else 128 - code
+        if code < 0:  # the negated number of a signal
+            code = 128 - code
         if self._input_failure and code == 128 + signal.SIGKILL:
             what = f"the command was killed, because its input could not be sent: {self._input_failure}"
             raise SessionError(what, where=self._agent.host)
@@ -287,7 +292,8 @@ def _make_call(kind: str, **fields: object) -> Json:
 
 
 def _tty_info(size: Size) -> Json:
-    return {"window_size": {"rows": size[0], "columns": size[1]}}
+    rows, columns = size
+    return {"window_size": {"rows": rows, "columns": columns}}
 
 
 def _make_process_io(item: Input) -> Json:
@@ -310,6 +316,11 @@ def _read_records(answer: http.client.HTTPResponse) -> Iterator[Json]:
     buffered = b""
     while piece := answer.read1(2**18):
         buffered += piece
-        while (start := buffered.find(b"\n") + 1) and len(buffered) >= (end := start + int(buffered[:start])):
+        # A record is its length, a line break, and that many bytes of JSON. Stop at the first incomplete record.
+        while b"\n" in buffered:
+            start = buffered.index(b"\n") + 1
+            end = start + int(buffered[:start])
+            if len(buffered) < end:
+                break
             yield json.loads(buffered[start:end])
             buffered = buffered[end:]

@@ -172,8 +172,9 @@ class Trash:
         """
         asks_all = any(has_volumes(app) or is_pod(app) for app in apps)
         task_hosts = {task.get("host") for app in apps for task in app.get("tasks") or ()}
-        hosts = [host for host in self._cluster.hosts if asks_all or task_hosts & {*host.aliases}]
-        return self._fetch_live_holdings({app["id"] for app in apps}.__contains__, hosts)
+        hosts = [host for host in self._cluster.hosts if asks_all or not task_hosts.isdisjoint(host.aliases)]
+        ids = {app["id"] for app in apps}
+        return self._fetch_live_holdings(lambda app: app in ids, hosts)
 
     def holdings_below(self, groups: Sequence[str]) -> list[Holdings]:
         """Return the tasks and live volumes of all apps and pods in these groups, for each agent."""
@@ -238,7 +239,7 @@ class Trash:
 
         if report.error:
             return basic
-        if not self._cluster.can(Capability.TRASH):
+        if not self._cluster.can(Capability.TRASH):  # such as Apache Mesos
             return self._add_volume_users(basic) if basic.volumes and basic.tasks else basic
 
         try:
@@ -249,12 +250,12 @@ class Trash:
         except MesosctlError as error:
             return replace(basic, error=error)
 
-        volumes, trash = (
-            tuple(_parse_stored_volume(report.host, volume) for volume in listing[key]) for key in ("volumes", "trash")
-        )
+        volumes = tuple(_parse_stored_volume(report.host, volume) for volume in listing["volumes"])
+        trash = tuple(_parse_stored_volume(report.host, volume) for volume in listing["trash"])
+        # Only the basic report says which framework has reserved each volume.
         reserved_by = {volume.id: volume.framework_id for volume in report.volumes}
         volumes = tuple(replace(volume, framework_id=reserved_by.get(volume.id, "")) for volume in volumes)
-        deleted = tuple(_parse_deleted_entry(report.host, view) for view in listing.get("deleted_early", ()))
+        deleted = tuple(_parse_deleted_entry(report.host, entry) for entry in listing.get("deleted_early", ()))
         return replace(basic, volumes=volumes, trash=trash, retention=listing["retention"], deleted_early=deleted)
 
     def _add_volume_users(self, basic: Holdings) -> Holdings:
@@ -271,15 +272,16 @@ class Trash:
         return replace(basic, volumes=tuple(replace(item, used_by=holders.get(item.id, ())) for item in basic.volumes))
 
     def _request(self, host: str, method: str, path: str, body: object = None) -> Json:
-        with closing(
-            self._connect(endpoints.build_service_url(self._cluster, self._cluster.host(host), Role.AGENT))
-        ) as server:
+        url = endpoints.build_service_url(self._cluster, self._cluster.host(host), Role.AGENT)
+        with closing(self._connect(url)) as server:
             return request_agent_json(server, host, method, path, body)
 
 
 def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
     """Return the ids of the executors that use each volume, by persistence id, from an agent's GET_STATE response."""
-    tasks, executors = state.get("get_tasks", {}), state.get("get_executors", {}).get("executors", ())
+    tasks = state.get("get_tasks", {})
+    executors = state.get("get_executors", {}).get("executors", ())
+    # Both tasks and executors can have volumes among their resources.
     users = [
         *(task for kind in ("pending_tasks", "queued_tasks", "launched_tasks") for task in tasks.get(kind, ())),
         *(executor["executor_info"] for executor in executors),
@@ -287,6 +289,7 @@ def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
 
     holders: dict[str, set[str]] = {}
     for user in users:
+        # A task without an executor of its own runs in one that has the task's id.
         executor = (user.get("executor_id") or user["task_id"])["value"]
         for resource in user.get("resources", ()):
             if persistence := resource.get("disk", {}).get("persistence"):
@@ -294,29 +297,30 @@ def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
     return {id: tuple(sorted(names)) for id, names in holders.items()}
 
 
-def _parse_stored_volume(host: str, view: Json) -> StoredVolume:
+def _parse_stored_volume(host: str, document: Json) -> StoredVolume:
     return StoredVolume(
         host=host,
-        app=app_of_volume(view["id"]),
-        id=view["id"],
-        path=view["path"],
-        container_path=view["container_path"],
-        role=view["role"],
-        megabytes=view["megabytes"],
-        entry=view.get("entry", ""),
-        disk=view["disk"],
-        used_bytes=view["used_bytes"],
-        since=view.get("trashed") or view.get("created"),
-        expires=view.get("expires"),
-        claim=view.get("claim", ""),
-        empty=view.get("empty", False),
-        used_by=tuple(view.get("used_by", ())),
-        trash_room=view.get("trash_room"),
-        room_until_filling=view.get("room_until_filling"),
-        trash_limit=view.get("trash_limit"),
-        young_trash_room=view.get("young_trash_room"),
+        app=app_of_volume(document["id"]),
+        id=document["id"],
+        path=document["path"],
+        container_path=document["container_path"],
+        role=document["role"],
+        megabytes=document["megabytes"],
+        entry=document.get("entry", ""),
+        disk=document["disk"],
+        used_bytes=document["used_bytes"],
+        since=document.get("trashed") or document.get("created"),
+        expires=document.get("expires"),
+        claim=document.get("claim", ""),
+        empty=document.get("empty", False),
+        used_by=tuple(document.get("used_by", ())),
+        trash_room=document.get("trash_room"),
+        room_until_filling=document.get("room_until_filling"),
+        trash_limit=document.get("trash_limit"),
+        young_trash_room=document.get("young_trash_room"),
     )
 
 
-def _parse_deleted_entry(host: str, view: Json) -> DeletedEntry:
-    return DeletedEntry(host, app_of_volume(view["id"]), id=view["id"], entry=view["entry"], deleted=view["deleted"])
+def _parse_deleted_entry(host: str, document: Json) -> DeletedEntry:
+    id = document["id"]
+    return DeletedEntry(host, app_of_volume(id), id=id, entry=document["entry"], deleted=document["deleted"])
