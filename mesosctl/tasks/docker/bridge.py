@@ -4,8 +4,9 @@ The bridge gets a route for its whole network, and that route "hides" all other 
 avoids only networks for which the host has a route (newer versions avoid only directly connected ones). By default, it
 therefore cuts the host off from anything in 172.17.0.0/16 that lies behind a gateway.
 
-Before the engine starts, this module predicts Docker's choice. If that would hide another host of the cluster, a proxy
-or a name server, it chooses a different network and sets it as `bip` in daemon.json.
+Before the engine starts, this module predicts Docker's choice from the `Facts`, which the host has reported about
+itself. If that choice would hide another host of the cluster, a proxy or a name server, the module chooses a different
+network and sets it as `bip` (bridge IP) in daemon.json.
 """
 
 from __future__ import annotations
@@ -87,14 +88,13 @@ def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, l
 
 
 def _find_bridge_networks(facts: Facts) -> list[IPv4Network]:
-    """Return the networks of Docker's bridges, or, if the engine is not running, those that it may take at its
-    start.
-    """
+    """Return the networks of Docker's bridges. If the engine is not running, return those that it may take."""
     if facts.docker_engine.running:
         return [route.network for route in facts.network.routes if DEVICE.fullmatch(route.device)]
 
     settings = _read_settings(facts)
-    if settings is None or not facts.network.addresses:  # nothing is known of its network
+    # Without any address in the facts, nothing is known about the host's network.
+    if settings is None or not facts.network.addresses:
         return []
 
     if any(key in settings for key in OWN_CHOICE):
@@ -127,6 +127,7 @@ def _list_direct_routes(facts: Facts) -> list[IpRoute]:
 
 def _collect_needed_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Address, str]:
     """Return the addresses of other machines that a host has to reach, each with a description for messages."""
+    # `peers` are addresses that only the host itself knows it needs, such as those of its name servers.
     needed = {address: str(address) for address in facts.network.peers} | dict(_collect_inventory_addresses(cluster))
     for own_address in filter(None, map(parse_ipv4, facts.network.addresses)):
         needed.pop(own_address, None)
@@ -142,7 +143,7 @@ def _collect_inventory_addresses(cluster: Cluster) -> Mapping[IPv4Address, str]:
 
 
 def _read_settings(facts: Facts) -> dict[str, Any] | None:
-    """Return the settings in the daemon.json of an engine that is not running.
+    """Return the settings in daemon.json. The facts have that file's text only while the engine is not running.
 
     Returns None if the file is not valid, or if the engine's command line may configure the bridge.
     """

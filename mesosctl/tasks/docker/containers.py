@@ -21,6 +21,7 @@ from mesosctl.templates.filters import sh
 def has_tasks_that_fail_on_restart(cluster: Cluster, host: Host) -> bool:
     """Whether the host may have tasks that do not survive a restart of Docker."""
     has_docker_tasks = host.has(Role.AGENT) and "docker" in cluster.agent(host).containerizers
+    # Only some distributions of Mesos keep Docker tasks running through a restart of the engine.
     return has_docker_tasks and not cluster.can(Capability.DOCKER_RESTART)
 
 

@@ -1,8 +1,11 @@
 """Installs, configures and starts the Docker engine on agents.
 
-`resources` returns the files, packages and services that a host must have; `mesosctl bootstrap` applies them. The
-packages come from the distribution or from Docker's own repository, as `repository` decides. An engine that is already
-installed is never replaced.
+`resources` returns the files, packages and services that a host must have, given the `Facts` that it has reported about
+itself; `mesosctl bootstrap` applies them. An engine that is already installed is never replaced.
+
+The packages come from the distribution (`os`) or from Docker's own repository (`docker`), as the module `repository`
+decides. The engine's "source" is which of these the inventory asks for. Its "origin" is where the installed engine
+really came from, and equals the source on a host that has no engine yet.
 """
 
 from __future__ import annotations
@@ -44,6 +47,7 @@ def _build_agent_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
 
     desired: list[Resource] = [*bridge.resources(cluster, facts), *registry_resources]
     if note := describe_existing_engine(cluster, facts):
+        # This command changes nothing. It only shows the note to the operator.
         desired.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {note}')}", apply=":"))
 
     package_names = list_engine_packages(find_engine_origin(cluster, facts), facts)

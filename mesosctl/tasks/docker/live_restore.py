@@ -3,12 +3,15 @@
 A running daemon can reload this setting, so turning it on stops no container. The setting is in daemon.json, which
 belongs to the operator. mesosctl therefore keeps a marker file when it has added the key, and never overrides a value
 that the operator has set. The shell functions in `live_restore.sh` make these decisions on the host, because a new host
-has no engine yet when the run is planned.
+has no engine yet when mesosctl plans its changes.
 
 With live-restore, Docker would not stop its containers when the host shuts down, and they would be killed. A systemd
 drop-in therefore turns the setting off again at shutdown.
 
 On hosts without the permanent setting, the module `restart` turns it on just for the duration of a restart.
+
+A `Resource` is one desired state on a host. A `Command` is a resource made of shell code: `apply` runs if `check`
+fails, and `mesosctl reset` runs `revert` if `revert_if` succeeds. `Facts` are what the host has reported about itself.
 """
 
 from __future__ import annotations
@@ -44,19 +47,23 @@ class Shutdown(NamedTuple):
     """The values for the template of the script that runs when the host shuts down."""
 
     record: str
+    """The path of the marker file."""
     config: str
+    """The path of daemon.json."""
     docker: str
+    """The `docker` command."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that turn live-restore on, or that remove mesosctl's setup if the host should not have it.
 
-    They must be applied after the engine has started. They must also follow the registry mirrors, whose command expects
-    daemon.json to be unchanged since the facts were gathered.
+    They must be applied after the engine has started. They must also be applied after the command that sets the
+    registry mirrors, because that command expects daemon.json to be unchanged since the facts were gathered.
     """
     engine = facts.docker_engine
     if not _is_wanted(cluster, host, facts):
         return _build_removal_resources(facts)
+    # `engine.settings` is the text of daemon.json, and `engine.config` is its path.
     if syntax_error := daemon_json.find_syntax_error(engine.settings):
         note = f"note: live-restore stays as it is, because {engine.config} is not valid: {syntax_error}"
         return [Command(name=_describe_setting(engine), check=f"echo {sh(note)}", apply=":")]
@@ -116,6 +123,7 @@ def _build_removal_resources(facts: Facts) -> list[Resource]:
         name, is_ours = f"removal of {_describe_setting(engine)}", f"[ -e {RECORD} ]"
         desired.append(Command(name=name, check=f"! {is_ours}", apply=remove, revert=remove, revert_if=is_ours))
 
+    # `ownership.paths` are the files that mesosctl has written on the host.
     if files := [FileReverted(path=path) for path in (DROP_IN, SCRIPT) if path in facts.ownership.paths]:
         desired += [_build_daemon_reload_for_reset(engine), *files, _build_daemon_reload(engine)]
     return desired
@@ -124,7 +132,8 @@ def _build_removal_resources(facts: Facts) -> list[Resource]:
 def _build_daemon_reload(engine: DockerFacts) -> Command:
     """Return the command that runs `systemctl daemon-reload` after the drop-in has been added or removed.
 
-    The drop-in cannot simply notify the service, because the next run would then restart Docker.
+    The drop-in cannot simply mark Docker's service as changed, as other files do with `notify`, because the next run of
+    mesosctl would then restart Docker.
     """
     is_loaded = _build_drop_in_test(engine)
     return Command(

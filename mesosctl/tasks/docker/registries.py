@@ -1,8 +1,12 @@
 """Configures Docker's registry mirrors, and the CA certificates of private registries.
 
-`engine` applies both on agents, and neither needs a restart of Docker. The mirrors are listed in daemon.json, which
-belongs to the operator. mesosctl therefore adds and removes only its own mirrors, and records on the host which those
-are. The shell functions in `mirrors.sh` write the file, and make a running daemon reload it.
+The module `engine` applies both on agents, and neither needs a restart of Docker. The mirrors are listed in
+daemon.json, which belongs to the operator. mesosctl therefore adds and removes only its own mirrors, and records on the
+host which those are. The shell functions in `mirrors.sh` write the file, and make a running daemon reload it.
+
+`DockerFacts` are what a host has reported about its engine: `config` is the path of daemon.json, `settings` is its
+text, and `own_mirrors` are the recorded mirrors, or None if there is no record. In the inventory, `authorities` are CA
+certificates.
 """
 
 from __future__ import annotations
@@ -52,13 +56,13 @@ def build_ca_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
 def _collect_ca_certificates(cluster: Cluster) -> dict[str, str]:
     """Return the CA certificates of the registries as PEM text, by their path on the hosts.
 
-    Only certificates are taken from the operator's files. Those may also hold a private key, which must not reach the
-    hosts.
+    Only certificates are taken from the operator's files. Those files may also hold a private key, which must not reach
+    the hosts.
     """
     pems = {registry: formats.extract_certificates(text) for registry, text in cluster.docker.authorities.items()}
 
     # With containerd's image store, the default since Docker 29, a mirror is verified with the CAs of Docker Hub. So
-    # the mirrors' CAs are added to those.
+    # the mirrors' CAs are added to the file for Docker Hub.
     hub_and_mirrors = (HUB, *(urlsplit(mirror).netloc for mirror in cluster.docker.mirrors))
     if trusted := dict.fromkeys(pems[registry] for registry in hub_and_mirrors if registry in pems):
         pems[HUB] = "".join(trusted)
@@ -154,6 +158,8 @@ def _build_mirror_variables(text: str, declared: Sequence[str], recorded: Sequen
     def format_json(values: dict[str, object]) -> str:
         return json.dumps(values, indent=2) + "\n" if values else ""
 
+    # A running daemon keeps a setting that has been removed from the file. So it first reloads `to_reload`, which has
+    # the key even if the list is empty. `after` is the file's final content.
     to_reload = format_json(settings | {SETTING: all_mirrors})
     if all_mirrors == current_mirrors:
         after = text
@@ -162,6 +168,7 @@ def _build_mirror_variables(text: str, declared: Sequence[str], recorded: Sequen
     else:
         after = format_json({key: value for key, value in settings.items() if key != SETTING})
 
+    # The mirrors as `docker info` lists them once the daemon has reloaded the file.
     in_effect = "".join(dict.fromkeys(f"{address.rstrip('/')}/ " for address in all_mirrors))
     variables = {
         "before": _digest(text),

@@ -4,8 +4,10 @@ This is the install guide's chapter "Add docker.repo for yum". The original guid
 shut down in 2020 and replaced by download.docker.com.
 
 With apt, the host fetches the signing key itself, using apt's downloader and thus apt's proxy. If the host already has
-a source for the same repository, mesosctl uses that one, because apt refuses two such sources with different keys. The
-file formats are described in sources.list(5) and dnf.conf(5).
+a source for the same repository, mesosctl uses that source, because apt refuses two such sources with different keys.
+The file formats are described in sources.list(5) and dnf.conf(5).
+
+`Facts` are what a host has reported about itself, and a `Resource` is one desired state on it, such as a file.
 """
 
 from __future__ import annotations
@@ -102,7 +104,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def find_existing_sources(cluster: Cluster, facts: Facts) -> list[AptSource]:
-    """Return the apt sources of Docker's repository for this OS release that the host has apart from mesosctl's."""
+    """Return the host's own apt sources for Docker's repository and this OS release. mesosctl's source is not
+    included.
+    """
     place = (_without_scheme(_apt_address(cluster, facts)), facts.os_codename)
     return [item for item in facts.docker_engine.sources if (_without_scheme(item.address), item.release) == place]
 
@@ -110,9 +114,10 @@ def find_existing_sources(cluster: Cluster, facts: Facts) -> list[AptSource]:
 def locate_repository_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]:
     """Return the address of Docker's repository for a host, and the URL of its signing key.
 
-    For apt, the address is followed by the suite and the component. For rpms, it contains the major release, by which
-    Docker's repository is organised. The host's own `$releasever` would not work if the host is pinned to a minor
-    release (`subscription-manager release --set`, /etc/dnf/vars), or on RHEL 7, where it is `7Server`.
+    For apt, the address is followed by the suite and the component. For rpms, the address contains the major release,
+    by which Docker's repository is organised. The variable `$releasever` would not work in its place if the host is
+    pinned to a minor release (`subscription-manager release --set`, /etc/dnf/vars), or on RHEL 7, where it is
+    `7Server`.
     """
     docker = cluster.docker
     if facts.package_manager == "apt":
@@ -138,12 +143,13 @@ def _choose_rpm_folder(cluster: Cluster, facts: Facts) -> str:
     if _major_release(facts) != "8":
         return "centos"
 
-    # With another folder, the next `dnf upgrade` would restart the engine in a much newer version.
+    # An engine from centos/8 stays with that folder. Otherwise the next `dnf upgrade` would restart it in a much newer
+    # version.
     engine = facts.docker_engine
     if engine.path and engine.uses_centos_8_folder:
         return "centos"
 
-    # A mirror may have copied only the folder that its cluster has used so far.
+    # The operator's mirror of the repository may have copied only `centos`, the folder that was used so far.
     is_mirror = cluster.docker.repository.rstrip("/") != DockerSettings().repository
     return "centos" if is_mirror else "rhel"
 

@@ -3,11 +3,19 @@
 A restart is needed for settings that Docker reads only at its start, such as its proxy. Containers survive it if
 `live-restore` is on, a setting in daemon.json that a running daemon can reload (docs.docker.com, "Live restore"). That
 file belongs to the operator, so this module turns the setting on only for the restart. (The module `live_restore` can
-turn it on permanently.)
+turn it on permanently.) The Docker tasks of an Apache Mesos agent fail in spite of live-restore, so they are replaced.
 
-The resources here call the shell functions of `restart.sh`, where `due` tests whether a restart is pending. The Docker
-tasks of an Apache Mesos agent fail in spite of live-restore, and `tasks_restart.sh` has the functions that replace them
-safely.
+The module returns "resources", which are steps that run on the host. An `AroundRestart` runs its `apply` if its `check`
+fails. An `Obstacle` whose `check` fails prevents the restart. Their shell code uses these names, most of them from
+`restart.sh` and `tasks_restart.sh`:
+
+    due          tests whether a restart is pending
+    answers      tests whether the daemon responds
+    prepared     tests whether this run has already called `keep_containers`, which turns live-restore on
+    settle       waits for the containers after the restart, and restores daemon.json
+    $R           a folder that exists from `keep_containers` until `settle`
+    $T           a folder that exists from `hold_tasks` until `release_tasks`
+    $w           1 if the host may be changed, and 0 in a dry run
 """
 
 from __future__ import annotations
@@ -33,6 +41,7 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
     engine = facts.docker_engine
     client = engine.client or "docker"
     agent = facts.mesos.agent  # None on a new host, which has no tasks
+    # This stays empty unless the agent's tasks have to be replaced.
     agent_dir = agent.flags.get("work_dir", "") if agent and fails_tasks else ""
     service = Service(
         name=engine.service,
@@ -83,18 +92,21 @@ def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -
 
 
 def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[Resource]:
-    """Return the resource that runs just before the restart, if one is needed.
+    """Return the resource that runs just before the restart, if such a resource is needed.
 
     Normally it turns live-restore on. If daemon.json is not valid, it blocks the restart instead. If live-restore
     cannot be turned on, it only tells the operator which containers will stop. `kept` describes, for the output, the
     containers that keep running.
     """
+    # `engine.settings` is the text of daemon.json, and `engine.config` is its path.
     if syntax_error := daemon_json.find_syntax_error(engine.settings):
         name = f"{engine.config} is not valid ({syntax_error}), and Docker would not start again"
         return [Obstacle(name=name, check=f"{preamble}! due", apply="echo 'repair that file first'; false")]
 
     reason = find_live_restore_obstacle(engine)
     if not reason:
+        # There is nothing to do if no restart is due, or if live-restore is on and the containers have been noted. A
+        # dry run does not note them.
         keep = AroundRestart(
             name=f"live-restore while Docker restarts, so that {kept} keep running",
             check=f'{preamble}! due || {{ live_restore true && {{ [ "$w" = 0 ] || prepared; }}; }}',
@@ -105,6 +117,7 @@ def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[R
     if not engine.containers:
         return []
     name = f"containers that will stop when Docker restarts, because {reason}: {', '.join(engine.containers)}"
+    # This check fails only in a dry run with a restart due, so that the plan shows the name as a warning.
     return [AroundRestart(name=name, check=f'{preamble}[ "$w" = 1 ] || ! due', apply=":")]
 
 

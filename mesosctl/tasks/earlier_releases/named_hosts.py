@@ -6,6 +6,8 @@ services no IP address to listen on. Masters and agents then advertise whatever 
 Where that works, `tasks/network/addresses.py` leaves the host as it is. Its executors then stay connected to their
 agent, and if its name gets a new address, no run of mesosctl is needed. Where it does not work, the host is configured
 with an IP address like any other.
+
+`host.entry` is the name under which the inventory lists a host. `Facts` are what the host has reported about itself.
 """
 
 from __future__ import annotations
@@ -56,8 +58,8 @@ def collect_configured_peers(facts: Facts) -> set[str]:
 def _is_configured_by_name(host: Host, facts: Facts) -> bool:
     """Return whether mesosctl has configured this host with its name, and never with an IP address.
 
-    Later releases write the host's IP address into its identity file (see `tasks/identity.py`). The earliest releases
-    wrote no such file, so without one it is enough that the host has enabled services.
+    Later releases write the host's IP address into its identity file. The earliest releases wrote no such file. So a
+    host without the file counts as configured if it has enabled services.
     """
     recorded_addresses = own_addresses(facts)
     if is_address(host.entry) or any(map(is_address, recorded_addresses)):

@@ -1,8 +1,11 @@
 """Migrates a running cluster from one credential that all agents share to a credential for each agent.
 
 Earlier releases of mesosctl gave every agent the principal `agent`. An agent switches to its own credential only once
-all masters accept it. So an agent that is upgraded ahead of the masters, as a canary, keeps the shared one. The masters
-accept the shared credential for as long as any agent uses it, or would use it again after a rollback.
+all masters accept that credential. So an agent that is upgraded ahead of the masters, as a canary, keeps the shared
+credential. The masters accept the shared credential for as long as any agent uses it, or would use it again after a
+rollback.
+
+`facts` has what each host has reported about itself, by host name. A host that was not reached is missing.
 """
 
 from __future__ import annotations
@@ -16,10 +19,10 @@ from mesosctl.tasks.mesos import logins
 
 
 def keep_while_needed(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> Cluster:
-    """Return the cluster with `shared_login` set to say who still needs the shared credential after this run.
+    """Return the cluster with `shared_login` set to say who still needs the shared credential.
 
-    `updated` has the names of the hosts that the run will update. The run restarts masters before agents, so the agents
-    can rely on the updated masters. If no host uses or accepts the shared credential, the cluster is returned
+    `updated` has the names of the hosts that the current command will update. It restarts masters before agents, so the
+    agents can rely on the updated masters. If no host uses or accepts the shared credential, the cluster is returned
     unchanged.
     """
     if not logins.agents_have_own_credentials(cluster):
@@ -47,12 +50,14 @@ def refuse_shared_login(cluster: Cluster) -> Cluster:
 
 
 def knows_logins(facts: Facts) -> bool:
-    """Return whether the host's master reads a file of logins, which it needs for the agents' own credentials."""
+    """Return whether the host's master has the flag `--logins`, without which it knows no agent's own credential."""
     return bool(facts.mesos.master and "logins" in facts.mesos.master.flags)
 
 
 def _find_waiting_agents(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> frozenset[str]:
-    """Return the names of the agents that must use the shared credential, because some master may accept no other."""
+    """Return the names of the agents that must use the shared credential, because some master may not accept their
+    own.
+    """
     skipped_masters = [facts.get(host.name) for host in cluster.with_role(Role.MASTER) if host.name not in updated]
     states = {host.name: facts[host.name].mesos.logins for host in cluster.with_role(Role.AGENT) if host.name in facts}
 

@@ -3,7 +3,7 @@
 The cluster record is what the servers (the hosts of ZooKeeper, the masters and Marathon) remember about their cluster,
 such as its members and its revoked certificates. Older releases do not know the record, and they may go on changing the
 cluster until an upgrade is finalized. `tasks/record/` uses this module to infer their changes from the servers'
-configuration.
+configuration, which each server has reported in its `Facts`.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ AUTHOR = Author(user="an earlier release of mesosctl")
 def add_server_revocations(record: Record, servers: Iterable[Facts]) -> Record:
     """Return the record with the revocations that are stored on the masters added to it.
 
-    If a member's certificate is revoked on the masters but not in the record, an older release has removed that member.
-    It is then removed from the record too.
+    If a member's certificate is revoked on the masters but not in the record, an older release has removed that member
+    from the cluster. The member is then removed from the record too.
     """
     revoked = merge_revocations(record.revoked, *(_read_revocations(server) for server in servers))
     if revoked == record.revoked:
@@ -47,11 +47,11 @@ def add_server_revocations(record: Record, servers: Iterable[Facts]) -> Record:
 
 
 def add_configured_members(record: Record, servers: Collection[Facts], listed: Collection[str]) -> Record:
-    """Return the record with the hosts added that only the servers' configuration files know.
+    """Add those hosts to the record that appear only in the servers' configuration files, and return the result.
 
     `listed` has the names and addresses in the inventory. Those hosts are not added, nor are any that the record knows.
-    A server that was down for a while may still list hosts that left long ago, so a host counts only if all servers of
-    a kind list it.
+    A server that was down for a while may still list hosts that left long ago. So an agent or a master counts only if
+    all masters list it, and a ZooKeeper server only if all ZooKeeper servers do.
     """
     masters = [server for server in servers if "mesos-master" in server.mesos.installed]
     ensembles = [server.zookeeper.peers for server in servers if server.zookeeper.ours]
@@ -76,9 +76,9 @@ def add_configured_members(record: Record, servers: Collection[Facts], listed: C
 
 
 def read_certified_servers(state: ClusterState) -> set[str]:
-    """Return the addresses of the servers for which a state folder on the control machine has certificates.
+    """Return the addresses of the servers for which this machine's state folder has certificates.
 
-    Raises MesosctlError if the folder's vault, which holds the certificates, cannot be read.
+    Raises MesosctlError if the "vault", the folder's store of certificates and passwords, cannot be read.
     """
     stored = vault.read(state)
     name_lists = (certified.names for certified in stored.hosts.values()) if stored else ()
@@ -90,6 +90,7 @@ def read_certified_servers(state: ClusterState) -> set[str]:
 
 def _read_revocations(server: Facts) -> tuple[Revocation, ...]:
     """Return the revocations that are stored on a server, or () if they are missing or malformed."""
+    # `seeds` is the content of the file in which older releases list the revocations.
     with suppress(ValueError, TypeError, LookupError):
         return vault.parse_revocations(json.loads(server.record.seeds)["revoked"])
     return ()
