@@ -38,11 +38,14 @@ OWN_CHOICE = ("bip", "bridge", "fixed-cidr", "default-address-pools")
 
 def resources(cluster: Cluster, facts: Facts) -> list[File]:
     """Return daemon.json with the setting `bip` added, or nothing if the bridge needs no other network."""
-    settings, network = _read_settings(facts), choose_bridge_network(cluster, facts)
+    settings = _read_settings(facts)
+    network = choose_bridge_network(cluster, facts)
     if settings is None or network is None:
         return []
 
-    content = json.dumps({**settings, "bip": f"{network[1]}/{network.prefixlen}"}, indent=2) + "\n"
+    bridge_address = network[1]  # the first usable address
+    content = json.dumps({**settings, "bip": f"{bridge_address}/{network.prefixlen}"}, indent=2) + "\n"
+
     # The operator's own settings may include the password of a proxy.
     has_other_settings = bool(settings)
     return [
@@ -66,9 +69,9 @@ def choose_bridge_network(cluster: Cluster, facts: Facts) -> IPv4Network | None:
 
     needed_addresses = _collect_needed_addresses(cluster, facts)
     harmless_pools = [pool for pool in POOLS if not any(address in pool for address in needed_addresses)]
-    return _find_free_pool(harmless_pools, _list_host_routes(facts)) or _find_free_pool(
-        harmless_pools, _list_direct_routes(facts)
-    )
+    # Prefer a network without any route. Otherwise accept one that overlaps only routes through a gateway.
+    unrouted_pool = _find_free_pool(harmless_pools, _list_host_routes(facts))
+    return unrouted_pool or _find_free_pool(harmless_pools, _list_direct_routes(facts))
 
 
 def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
@@ -76,7 +79,8 @@ def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, l
 
     If the engine is not running, this predicts what happens when it starts and mesosctl does not choose the network.
     """
-    needed_addresses, routes = _collect_needed_addresses(cluster, facts), _list_host_routes(facts)
+    needed_addresses = _collect_needed_addresses(cluster, facts)
+    routes = _list_host_routes(facts)
     hidden_by: dict[IPv4Network, list[str]] = {}
     for network in _find_bridge_networks(facts):
         # A more specific route takes precedence over that of the bridge, so its addresses stay reachable.
@@ -137,9 +141,9 @@ def _collect_needed_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Addres
 @once_per_cluster
 def _collect_inventory_addresses(cluster: Cluster) -> Mapping[IPv4Address, str]:
     """Return the IPv4 addresses of the inventory's proxies and hosts, each with a description for messages."""
-    named = [*(("the proxy", server) for server in cluster.proxy.servers)]
-    named += [(host.name, host.ip) for host in cluster.hosts]
-    return {address: f"{name} ({address})" for name, text in named if (address := parse_ipv4(text))}
+    servers = [("the proxy", server) for server in cluster.proxy.servers]
+    servers += [(host.name, host.ip) for host in cluster.hosts]
+    return {address: f"{name} ({address})" for name, text in servers if (address := parse_ipv4(text))}
 
 
 def _read_settings(facts: Facts) -> dict[str, Any] | None:

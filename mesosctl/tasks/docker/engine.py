@@ -60,7 +60,8 @@ def _build_agent_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
             Packages(names=package_names, manager=facts.package_manager, proxy=proxy, may_go_early=may_go_early)
         )
 
-    # The service is not restarted here. When the proxy changes, the component `proxy` restarts it.
+    # The service is not restarted here. When the proxy changes, the component `proxy` restarts it. `ready` is a command
+    # that tests whether the engine responds. It is not needed if the engine has just reported its version in the facts.
     engine = facts.docker_engine
     has_just_answered = bool(engine.version)
     ready = "" if has_just_answered else f"{sh(engine.client or 'docker')} version >/dev/null"
@@ -74,7 +75,8 @@ def describe_existing_engine(cluster: Cluster, facts: Facts) -> str:
         return ""
 
     text = f"uses the existing Docker engine: {engine.description}"
-    if cluster.docker.source == "auto" or (desired_source, engine.package) == ("docker", "docker-ce"):
+    is_from_desired_source = desired_source == "docker" and engine.package == "docker-ce"
+    if cluster.docker.source == "auto" or is_from_desired_source:
         return text
     return f"{text}. To use the one of docker.source ({desired_source}), remove it first"
 
@@ -100,7 +102,7 @@ def list_needed_kernel_packages(cluster: Cluster, facts: Facts) -> tuple[str, ..
 
 def _client_is_separate(facts: Facts) -> bool:
     """Return whether the distribution ships the `docker` command in a package of its own, docker-cli."""
-    release = facts.os_version.partition(".")[0]  # "" in testing and unstable
+    release = facts.os_version.partition(".")[0]  # "" in Debian testing and unstable
     return facts.docker_engine.separate_client or (facts.os_id == "debian" and (not release or int(release) >= 13))
 
 
@@ -109,11 +111,15 @@ def _list_kernel_packages(facts: Facts) -> tuple[str, ...]:
 
     dockerd needs the iptables module addrtype. From RHEL 10 on, that is in a separate package for each kernel version.
     """
+    # For example, `6.12.0-55.el10.aarch64+64k` is the kernel `6.12.0-55.el10` in the variant `64k`.
     kernel, _, variant = facts.kernel.partition(f".{facts.architecture}")
     variant = variant.lstrip("+.")  # such as 64k, rt or debug
-    release = re.search(r"\.el(\d+)(uek)?", kernel)
-    if not release or int(release[1]) < 10:
+    match = re.search(r"\.el(\d+)(uek)?", kernel)
+    if not match:
+        return ()
+    rhel_release, is_oracle_kernel = int(match[1]), bool(match[2])
+    if rhel_release < 10:
         return ()
 
-    flavour = f"uek{variant}" if release[2] else variant  # Oracle's own kernel
+    flavour = f"uek{variant}" if is_oracle_kernel else variant
     return ("-".join(filter(None, ("kernel", flavour, "modules-extra", kernel))),)

@@ -93,10 +93,14 @@ def strip_own_setting(engine: DockerFacts, text: str) -> str:
 def _is_wanted(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Return whether the host should have live-restore turned on permanently."""
     has_docker_tasks = host.has(Role.AGENT) and "docker" in cluster.agent(host).containerizers
-    if not (cluster.docker.live_restore and has_docker_tasks and cluster.can(Capability.DOCKER_RESTART)):
+    tasks_can_survive_restart = cluster.can(Capability.DOCKER_RESTART)
+    if not (cluster.docker.live_restore and has_docker_tasks and tasks_can_survive_restart):
         return False
+
+    # An engine that mesosctl does not manage gets the setting only if it is running, or keeps it if it has it already.
     engine = facts.docker_engine
-    return choose_engine_source(cluster, facts) != "none" or engine.running or engine.has_own_live_restore
+    is_managed = choose_engine_source(cluster, facts) != "none"
+    return is_managed or engine.running or engine.has_own_live_restore
 
 
 def _build_shutdown_resources(facts: Facts) -> list[Resource]:
@@ -105,11 +109,11 @@ def _build_shutdown_resources(facts: Facts) -> list[Resource]:
         return []
 
     engine = facts.docker_engine
-    script = Shutdown(record=RECORD, config=engine.config, docker=engine.client or "docker")
+    values = Shutdown(record=RECORD, config=engine.config, docker=engine.client or "docker")
     return [
         _build_daemon_reload_for_reset(engine),
-        File(path=SCRIPT, content=render(SCRIPT[1:], script), reread_by=(engine.service,)),
-        File(path=DROP_IN, content=render(DROP_IN[1:], DropIn(SCRIPT))),
+        File(path=SCRIPT, content=render(SCRIPT, values), reread_by=(engine.service,)),
+        File(path=DROP_IN, content=render(DROP_IN, DropIn(SCRIPT))),
         _build_daemon_reload(engine),
     ]
 
@@ -120,7 +124,8 @@ def _build_removal_resources(facts: Facts) -> list[Resource]:
     desired: list[Resource] = []
     if engine.has_own_live_restore:
         remove = f"{_build_preamble(engine)}remove_own_setting"
-        name, is_ours = f"removal of {_describe_setting(engine)}", f"[ -e {RECORD} ]"
+        name = f"removal of {_describe_setting(engine)}"
+        is_ours = f"[ -e {RECORD} ]"
         desired.append(Command(name=name, check=f"! {is_ours}", apply=remove, revert=remove, revert_if=is_ours))
 
     # `ownership.paths` are the files that mesosctl has written on the host.
@@ -149,8 +154,13 @@ def _build_daemon_reload_for_reset(engine: DockerFacts) -> Command:
     `mesosctl reset` reverts resources in reverse order. So this one must be listed before the files, in order to run
     after they are deleted.
     """
-    name, reload = "systemd's copy of the drop-in for shutdowns", "systemctl daemon-reload"
-    return Command(name=name, check=":", apply=":", revert=reload, revert_if=_build_drop_in_test(engine))
+    return Command(
+        name="systemd's copy of the drop-in for shutdowns",
+        check=":",
+        apply=":",
+        revert="systemctl daemon-reload",
+        revert_if=_build_drop_in_test(engine),
+    )
 
 
 def _build_drop_in_test(engine: DockerFacts) -> str:

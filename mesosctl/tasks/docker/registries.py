@@ -45,7 +45,9 @@ Docker reads every `.crt` file in that folder at each pull, so the operator's ow
 def build_ca_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return a file of CA certificates for each registry, and revert the files that are no longer in the inventory."""
     pem_by_path = _collect_ca_certificates(cluster)
-    managed_paths = filter(re.compile(AUTHORITY.format("[^/]+")).fullmatch, sorted(facts.ownership.paths))
+    ca_path_pattern = re.compile(AUTHORITY.format("[^/]+"))
+    # `ownership.paths` are the files that mesosctl has written on the host.
+    managed_paths = filter(ca_path_pattern.fullmatch, sorted(facts.ownership.paths))
     return [
         *(File(path=path, content=pem) for path, pem in pem_by_path.items()),
         *(FileReverted(path=path) for path in managed_paths if path not in pem_by_path),
@@ -80,9 +82,11 @@ def find_registries_untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) 
         return []
 
     system_certificates = "".join(cluster.proxy.authorities)
-    files = cluster.docker.authorities
+    pem_by_registry = cluster.docker.authorities
     return [
-        registry for registry, text in files.items() if formats.extract_certificates(text) not in system_certificates
+        registry
+        for registry, text in pem_by_registry.items()
+        if formats.extract_certificates(text) not in system_certificates
     ]
 
 
@@ -96,19 +100,19 @@ def build_mirror_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     if (not declared and engine.own_mirrors is None) or _find_settings_error(engine):
         return []
 
-    # The bridge's setting is written to daemon.json just before this command runs, so start from that content.
-    with_bridge = [] if choose_engine_source(cluster, facts) == "none" else bridge.resources(cluster, facts)
-    text = with_bridge[0].content if with_bridge else engine.settings or ""
+    # The module `bridge` may write daemon.json just before this command runs. If so, start from that content.
+    bridge_files = [] if choose_engine_source(cluster, facts) == "none" else bridge.resources(cluster, facts)
+    text = bridge_files[0].content if bridge_files else (engine.settings or "")
 
     preamble = (
         f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}\n"
         f"{restart.read_restart_script()}{_read_mirror_script()}"
     )
-    apply_variables = _build_mirror_variables(text, declared, engine.own_mirrors or ())
-    # `mesosctl reset` removes the live-restore setting before it removes the mirrors.
-    revert_variables = _build_mirror_variables(
-        live_restore.strip_own_setting(engine, text), (), engine.own_mirrors or ()
-    )
+    recorded = engine.own_mirrors or ()
+    apply_variables = _build_mirror_variables(text, declared, recorded)
+    # `mesosctl reset` reverts this command after it has removed mesosctl's live-restore setting from daemon.json.
+    text_at_reset = live_restore.strip_own_setting(engine, text)
+    revert_variables = _build_mirror_variables(text_at_reset, declared=(), recorded=recorded)
 
     subject = f"registry mirrors {', '.join(declared)}" if declared else "removal of registry mirrors"
     command = FileCommand(
@@ -116,7 +120,7 @@ def build_mirror_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
         check=f"{preamble}{apply_variables}has_mirrors",
         apply=f"{preamble}{apply_variables}set_mirrors",
         revert=f"{preamble}{revert_variables}set_mirrors",
-        revert_if='[ -e "$S/docker-mirrors" ]',
+        revert_if='[ -e "$S/docker-mirrors" ]',  # the record of mesosctl's mirrors, in its state folder
     )
     return [command]
 
@@ -124,7 +128,8 @@ def build_mirror_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
 def find_mirror_refusals(cluster: Cluster, host: str, facts: Facts) -> Iterator[Problem]:
     """Yield a problem for each reason why the host's registry mirrors cannot be changed."""
     engine = facts.docker_engine
-    if (cluster.docker.mirrors or engine.own_mirrors is not None) and (settings_error := _find_settings_error(engine)):
+    manages_mirrors = bool(cluster.docker.mirrors) or engine.own_mirrors is not None
+    if manages_mirrors and (settings_error := _find_settings_error(engine)):
         what = f"the registry mirrors cannot be changed, because {engine.config} is not valid: {settings_error}"
         yield Problem("docker-mirrors", (host,), what, "repair that file; Docker would not start again with it")
 

@@ -75,9 +75,12 @@ def find_engine_origin(cluster: Cluster, facts: Facts) -> str:
     The values are those of `choose_engine_source`, and also `other`: an engine that mesosctl did not install, and that
     is not the distribution's package either.
     """
-    desired_source, engine = choose_engine_source(cluster, facts), facts.docker_engine
-    if desired_source == "none" or not engine.path:
+    desired_source = choose_engine_source(cluster, facts)
+    engine = facts.docker_engine
+    is_installed = bool(engine.path)
+    if desired_source == "none" or not is_installed:
         return desired_source
+
     if engine.package and engine.package == get_distribution_package(facts):
         return "os"
     return "docker" if engine.package == "docker-ce" and engine.ours else "other"
@@ -90,12 +93,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         and find_engine_origin(cluster, facts) == "docker"
         and not find_existing_sources(cluster, facts)
     )
+
     if facts.package_manager == "apt":
-        return (
-            _build_apt_resources(cluster, facts)
-            if needs_repository
-            else [FileReverted(path=SOURCES, notify=("apt-lists",))]
-        )
+        if not needs_repository:
+            return [FileReverted(path=SOURCES, notify=("apt-lists",))]
+        return _build_apt_resources(cluster, facts)
+
     if facts.package_manager in ("dnf", "yum"):
         if not needs_repository:
             return [FileReverted(path=REPO)]
@@ -107,8 +110,12 @@ def find_existing_sources(cluster: Cluster, facts: Facts) -> list[AptSource]:
     """Return the host's own apt sources for Docker's repository and this OS release. mesosctl's source is not
     included.
     """
-    place = (_without_scheme(_apt_address(cluster, facts)), facts.os_codename)
-    return [item for item in facts.docker_engine.sources if (_without_scheme(item.address), item.release) == place]
+    address_and_release = (_without_scheme(_apt_address(cluster, facts)), facts.os_codename)
+    return [
+        source
+        for source in facts.docker_engine.sources
+        if (_without_scheme(source.address), source.release) == address_and_release
+    ]
 
 
 def locate_repository_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]:
@@ -184,7 +191,7 @@ def _build_apt_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return the resources that add the repository to apt: CA certificates, the signing key and the source."""
     address = _apt_address(cluster, facts)
     _, key = locate_repository_and_key(cluster, facts)
-    content = render(SOURCES[1:], AptEntry(KEY, address, facts.os_codename, cluster.docker.channel))
+    content = render(SOURCES, AptEntry(KEY, address, facts.os_codename, cluster.docker.channel))
     return [
         Packages(names=("ca-certificates",), manager="apt", proxy=list_package_manager_variables(cluster)),
         install_signing_key(
@@ -201,7 +208,7 @@ def _build_apt_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
 def _build_yum_repo_file(cluster: Cluster, facts: Facts) -> File:
     address, key = locate_repository_and_key(cluster, facts)
     values = YumRepository(address, cluster.docker.channel, key, _bypasses_proxy(cluster))
-    return File(path=REPO, content=render(REPO[1:], values))
+    return File(path=REPO, content=render(REPO, values))
 
 
 def _bypasses_proxy(cluster: Cluster) -> bool:

@@ -42,12 +42,12 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
     client = engine.client or "docker"
     agent = facts.mesos.agent  # None on a new host, which has no tasks
     # This stays empty unless the agent's tasks have to be replaced.
-    agent_dir = agent.flags.get("work_dir", "") if agent and fails_tasks else ""
+    agent_work_dir = agent.flags.get("work_dir", "") if agent and fails_tasks else ""
     service = Service(
         name=engine.service,
         manager=facts.init,
         only_if_installed=True,
-        ends_tasks=bool(agent_dir) and engine.running,
+        ends_tasks=bool(agent_work_dir) and engine.running,
         start=False,
         ready=f"{sh(client)} version >/dev/null",
     )
@@ -56,24 +56,24 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
     wait_for_containers = AroundRestart(
         name="containers after the restart of Docker", check=f'{preamble}[ ! -e "$R" ]', apply=f"{preamble}settle"
     )
-    restart = (
-        _wrap_with_task_replacement(service, facts, preamble + containers.build_shell_functions(agent_dir))
-        if agent_dir
+    restart_steps = (
+        _wrap_with_task_replacement(service, facts, preamble + containers.build_shell_functions(agent_work_dir))
+        if agent_work_dir
         else [service]
     )
 
     # A stopped engine has no containers to protect. But if an earlier run restarted it and did not see it come up, that
     # run's clean-up is still due.
     if not engine.running:
-        return [*restart, wait_for_containers] if engine.restarting else [service]
+        return [*restart_steps, wait_for_containers] if engine.restarting else [service]
 
     must_respond = Obstacle(
         name="Docker is not responding, and its containers would be stopped",
         check=f"{preamble}! due || answers",
         apply="echo 'see its log'; false",
     )
-    survivors = "containers other than tasks" if agent_dir else "containers"
-    return [must_respond, *_prepare_restart(engine, preamble, kept=survivors), *restart, wait_for_containers]
+    survivors = "containers other than tasks" if agent_work_dir else "containers"
+    return [must_respond, *_prepare_restart(engine, preamble, kept=survivors), *restart_steps, wait_for_containers]
 
 
 def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -> list[Resource]:
@@ -82,6 +82,7 @@ def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -
     The first step stops the agent, if mesosctl manages its service. The second stops the tasks' old containers, and
     starts the agent again.
     """
+    # A "stranger" is a service that runs on the host, but was not started by mesosctl.
     is_ours = AGENT in facts.mesos.installed and AGENT not in facts.mesos.strangers
     preamble += f"manager={facts.init} agent={AGENT if is_ours else ''}\n{containers.read_script('tasks_restart.sh')}"
     return [

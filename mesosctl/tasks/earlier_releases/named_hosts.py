@@ -28,18 +28,18 @@ def works_by_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
     if len(cluster.hosts) == 1:
         return True
 
-    # `host.entry` is the name in the inventory, and `facts.hostname` is the machine's own host name. If neither
-    # resolves, that proves nothing, because the name server may be down.
-    lookups = facts.network.lookups
-    entry_addresses, hostname_addresses = lookups.get(host.entry, ()), lookups.get(facts.hostname, ())
+    # These are the addresses to which the host resolves its name in the inventory, and its own host name.
+    entry_addresses = facts.network.lookups.get(host.entry, ())
+    hostname_addresses = facts.network.lookups.get(facts.hostname, ())
+
     has_zookeeper_peers = host.has(Role.ZOOKEEPER) and len(cluster.with_role(Role.ZOOKEEPER)) > 1
     if is_loopback(host.entry) or (has_zookeeper_peers and any(map(is_loopback, entry_addresses))):
         return False
 
-    advertises_nothing_useful = any(map(is_loopback, hostname_addresses)) or bool(
-        entry_addresses and not hostname_addresses
-    )
-    return not (advertises_nothing_useful and _advertises_its_host_name(cluster, host))
+    # If neither name resolves, that proves nothing, because the name server may be down.
+    only_entry_resolves = bool(entry_addresses) and not hostname_addresses
+    is_hostname_unusable = any(map(is_loopback, hostname_addresses)) or only_entry_resolves
+    return not (is_hostname_unusable and _advertises_its_host_name(cluster, host))
 
 
 def agent_listens_on_all(facts: Facts) -> bool:
@@ -50,6 +50,8 @@ def agent_listens_on_all(facts: Facts) -> bool:
 
 def collect_configured_peers(facts: Facts) -> set[str]:
     """Return the names and addresses of cluster hosts that appear in this host's configuration."""
+    # `identity.record` is the host's identity file (see `tasks/identity.py`). `identity.followed` has the addresses at
+    # which its agent and Marathon look for the leading master.
     servers = facts.identity.record.servers if facts.identity.record else ()
     ensemble = (peer.address for peer in facts.zookeeper.peers.values())
     return {*servers, *ensemble, *facts.identity.agents, *facts.identity.followed, *facts.mesos.masters}

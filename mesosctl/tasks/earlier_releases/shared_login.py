@@ -68,4 +68,6 @@ def _find_waiting_agents(cluster: Cluster, facts: Mapping[str, Facts], updated: 
         return frozenset(name for name, state in states.items() if not state.uses_own)
 
     # A master without facts may be an old one, so no agent gives up the shared credential yet.
-    return frozenset(name for name, state in states.items() if state.uses_shared and None in skipped_masters)
+    if None in skipped_masters:
+        return frozenset(name for name, state in states.items() if state.uses_shared)
+    return frozenset()

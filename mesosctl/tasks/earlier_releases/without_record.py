@@ -35,7 +35,10 @@ def add_server_revocations(record: Record, servers: Iterable[Facts]) -> Record:
         return record
 
     issued = drop_revoked(record.issued, revoked)
-    revoked_names = {entry.holder.removeprefix(agent_principal("")) for entry in set(record.issued) - set(issued)}
+    newly_revoked = set(record.issued) - set(issued)
+    # A certificate's holder is a host's name, which has a prefix if the certificate is that of the host's agent.
+    agent_prefix = agent_principal("")
+    revoked_names = {certificate.holder.removeprefix(agent_prefix) for certificate in newly_revoked}
     removed = [member for member in record.members if member.name in revoked_names]
     return replace(
         record,
@@ -54,6 +57,7 @@ def add_configured_members(record: Record, servers: Collection[Facts], listed: C
     all masters list it, and a ZooKeeper server only if all ZooKeeper servers do.
     """
     masters = [server for server in servers if "mesos-master" in server.mesos.installed]
+    # Only a zoo.cfg that mesosctl has written counts. Each gives one mapping from addresses to server ids.
     ensembles = [server.zookeeper.peers for server in servers if server.zookeeper.ours]
     zookeeper_ids = [{peer.address.strip("[]"): str(number) for number, peer in peers.items()} for peers in ensembles]
     addresses_by_role = {
@@ -62,6 +66,7 @@ def add_configured_members(record: Record, servers: Collection[Facts], listed: C
         Role.ZOOKEEPER: _intersect(zookeeper_ids),
     }
 
+    # `record.roles` has the members' addresses as its keys.
     known = {*listed, *record.roles, *record.other_addresses, *(change.address for change in record.changes)}
     new_members: list[Member] = []
     for address in sorted(set().union(*addresses_by_role.values()) - known):
@@ -69,7 +74,8 @@ def add_configured_members(record: Record, servers: Collection[Facts], listed: C
         settings = {"zookeeper_id": zookeeper_ids[0][address]} if address in addresses_by_role[Role.ZOOKEEPER] else {}
         new_members.append(Member(name=address, address=address, roles=roles, settings=settings))
 
-    changes = [_make_change(record, member, after=member.roles) for member in new_members if record.revision]
+    # A record that has never been stored (revision 0) begins with these members, so they are no change in its history.
+    changes = [_make_change(record, member, after=member.roles) for member in new_members] if record.revision else []
     return replace(
         record, members=sort_by_address((*record.members, *new_members)), changes=(*record.changes, *changes)
     )
@@ -81,11 +87,16 @@ def read_certified_servers(state: ClusterState) -> set[str]:
     Raises MesosctlError if the "vault", the folder's store of certificates and passwords, cannot be read.
     """
     stored = vault.read(state)
-    name_lists = (certified.names for certified in stored.hosts.values()) if stored else ()
-    # Only a server's certificate includes "localhost". The server's address is the name just before that.
-    return {
-        host_names[max(host_names.index("localhost") - 1, 0)] for host_names in name_lists if "localhost" in host_names
-    }
+    if not stored:
+        return set()
+
+    addresses: set[str] = set()
+    for certificate in stored.hosts.values():
+        # Only a server's certificate includes "localhost". The server's address is the name just before that.
+        if "localhost" in certificate.names:
+            position = certificate.names.index("localhost")
+            addresses.add(certificate.names[max(position - 1, 0)])
+    return addresses
 
 
 def _read_revocations(server: Facts) -> tuple[Revocation, ...]:
