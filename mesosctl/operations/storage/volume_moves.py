@@ -2,15 +2,16 @@
 
 A *resident* is an instance of an app that has persistent volumes. Its *site* is the set of volumes that it uses, on one
 agent. During a move it also has a *spare* site: the new volumes before the *switch* to them, and the old ones
-afterwards. A *hold* tells Marathon to keep an instance stopped.
+afterwards. A *hold* tells Marathon to keep an instance stopped. A *suspended* instance was stopped by scaling its app
+down, and keeps its volumes. A *workload* is an app or a pod.
 
 Marathon stores how far each move has come (`mesosctl.runtime.marathon.core.residents`), and each step here starts from
-that state. So any control machine can continue after an interruption.
+that state. So after an interruption, the command can be repeated on any machine.
 
     stage       valid data    the instance              after a failure
     placing     original      runs                      the move is cancelled
     reserved    original      runs, then is held        the move is cancelled, and the instance runs again
-    switched    copy          starts on the copy        it returns, unless a process may have started on the copy
+    switched    copy          starts on the copy        back to the original, unless a process may have run on the copy
     finished    copy          is ready, or suspended
 
 Invariants:
@@ -18,7 +19,7 @@ Invariants:
 - An instance is stopped only when its destination has the reservation, the images and the space.
 - Data is copied only while no task uses it. The hold expires unless it is renewed, so the app starts again if this
   machine dies. Marathon refuses the switch if a task has run since the copy began.
-- After the switch, one of the two sites is released only if the agent of the other has just reported its volumes.
+- After the switch, the original is released only if the copy's agent has just reported the copy, and the reverse.
 """
 
 from __future__ import annotations
@@ -48,11 +49,15 @@ from mesosctl.tasks.mesos.flags import agent_flags
 
 HOLD_REASON = "the move of its volume"
 ANY_AGENT = ""
+"""In place of a hostname, this lets Marathon choose the agent."""
 PREFERRED_SECONDS = 10.0
 """How long to wait for a reservation on an agent that the plan has chosen, before trying the next."""
 RESERVE_SECONDS = 60.0
+"""How long to wait for a reservation on an agent of Marathon's choice."""
 ALTERNATIVES = 2
-"""How many other agents are tried by name if the plan's first choice does not reserve, or lacks space or an image."""
+"""How many other agents are tried by name if the plan's first choice gets no reservation, or lacks space or an
+image.
+"""
 OR_DELETE = "To delete the host's volumes instead, add --delete-volumes; `mesosctl volume export APP FILE` saves one"
 
 
@@ -67,9 +72,9 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
     """Plan which agent each of the host's resident instances moves to, and which volumes cannot move at all.
 
     `holdings` is what the host's agent has reported about its volumes. `successor` is the name of the host that
-    replaces this one, if any. It is preferred as the destination, even if it has not joined yet.
+    replaces this one, if any. The successor is preferred as the destination, even if it has not joined yet.
 
-    Raises RefusedError if the volumes might be movable, but that cannot be found out or done right now.
+    Raises RefusedError if the volumes might be movable, but cannot be moved right now, or if that cannot be found out.
     """
     names = list_agent_hostnames(context.cluster, host)
     volumes = [volume for agent in holdings for volume in agent.volumes if volume.app]
@@ -83,7 +88,8 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
     except ResidentsUnsupported:
         reason = "this Marathon cannot move volumes"
         plan = volume_plan.plan_without_move_support(workloads, names, reason)
-        # This is the bundled runtime of an earlier release, so an upgrade would make the move possible.
+        # A cluster with a trash for destroyed volumes runs mesosctl's own Marathon. It must be of an earlier release,
+        # so an upgrade would make the move possible.
         if plan.losses and context.cluster.can(Capability.TRASH):
             raise _make_move_refusal(host, reason, "mesosctl upgrade") from None
         return plan
@@ -93,7 +99,8 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
             raise _make_move_refusal(host, error.what, "`mesosctl doctor` says why") from None
         return VolumePlan(is_known=False)
 
-    # The master reports a drained agent as inactive, so `holdings` has to show whether that one responds.
+    # The master reports a drained agent as inactive, even if it is running. So only `holdings` can show whether a
+    # drained agent responds.
     own_agent = next(
         (agent for agent in agents if is_agent_of_host(agent, host) and (agent.connected or agent.deactivated)), None
     )
@@ -106,6 +113,7 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
     # Data can be copied only to hosts of the inventory, because that needs SSH.
     destinations = [agent for agent in agents if _find_agent_host(context.cluster, agent)]
     preferred = next((agent.hostname for agent in agents if _is_successor(context.cluster, agent, successor)), "")
+    # If the successor has not joined yet, plan with an empty agent that is like the leaving one.
     if successor and own_agent and not preferred:
         destinations.append(make_successor(own_agent, successor))
 
@@ -117,6 +125,7 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
 
     planner = VolumePlanner(residents, workloads, destinations, names, preferred or successor, absent)
     plan = planner.plan({volume.id for volume in volumes})
+    # A hindrance is a reason why an instance cannot move now, although it may later. The dicts remove duplicates.
     if plan.hindrances:
         reasons = dict.fromkeys(f"{hindrance.app}: {hindrance.reason}" for hindrance in plan.hindrances)
         fixes = dict.fromkeys(hindrance.fix for hindrance in plan.hindrances)
@@ -159,7 +168,10 @@ def move_volumes(
 
 
 def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
-    """Tell Marathon to abandon the volumes on the agent with one of these hostnames, so apps start on empty ones."""
+    """Tell Marathon to abandon the volumes on the agent that has one of the hostnames `names`.
+
+    The apps then start on empty volumes.
+    """
     if not host.has(Role.AGENT) or not (workloads := _fetch_resident_workloads(context, host)):
         return
 
@@ -171,6 +183,7 @@ def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) 
             losses = volume_plan.plan_without_move_support(workloads, names, "").losses
             if losses:
                 context.record_change("volumes given up", host.name)
+                # This Marathon has no API for residents, but wiping an instance discards its volumes too.
                 apis.marathon.wipe([loss.instance for loss in losses])
             return
 
@@ -196,14 +209,14 @@ class _Mover:
     def run(self, plan: VolumePlan) -> None:
         """Move each instance that the plan does not give up.
 
-        An instance that no agent can take does not keep the others from moving. Its UnfitTarget is raised at the end.
+        If no agent can take an instance, the other instances are moved anyway, and UnfitTarget is raised at the end.
         """
         given_up = {loss.instance for loss in plan.losses}
         preferred = {move.instance: (move.to, *move.alternatives[:ALTERNATIVES]) for move in plan.moves}
         leaving = [resident for resident in self._residents.list() if self._is_here(resident)]
 
         unplaced = []
-        # An interrupted move comes first, so that an app never lacks two instances.
+        # An interrupted move comes first, so that two instances of an app are never down at the same time.
         for resident in sorted(leaving, key=lambda resident: resident.move is None):
             if resident.id not in given_up:
                 try:
@@ -219,20 +232,22 @@ class _Mover:
     def _move(self, resident: Resident, preferred: Sequence[str]) -> None:
         """Move one instance off the host, trying the `preferred` agents first.
 
-        A move that an earlier run has left unfinished is completed or undone first. A new one is needed only if the
+        A move that an earlier run has left unfinished is completed or undone first. A new move is needed only if the
         instance's valid data is still on this host.
         """
         self._context.record_change(f"move of the volumes of {resident.id}", self._host.name)
         is_valid_here = is_on(resident.site, self._hostnames)
 
         if resident.move is MoveStage.SWITCHED:
-            # If an earlier move has brought it to this host, which is now leaving too, going back saves a second copy.
+            # The unfinished move may have brought the instance to this host, which is now leaving too. Returning to the
+            # original then saves copying the data a second time.
             if is_valid_here and self._return_to_original(resident):
                 self._context.events.say(f"{resident.app}: returned to its original volume")
                 return
             self._finish(resident)
         elif resident.spare and not self._can_fill(resident.spare):
-            # Marathon keeps a spare site once it has one, so every further run would fail on the same site.
+            # Marathon keeps a spare site once it has one, so without the cancellation every further run would fail on
+            # the same site.
             self._residents.cancel(resident.id)
         if not is_valid_here:
             return
@@ -255,6 +270,7 @@ class _Mover:
             yield
         except BaseException:
             with suppress(MesosctlError):
+                # `patience=0` means that the request is not retried if no Marathon leads.
                 Residents(self._apis.marathon, patience=0).cancel(resident.id)
             raise
 
@@ -273,7 +289,8 @@ class _Mover:
                 try:
                     self._prepare(reserved)
                 except UnfitTarget as failure:
-                    # The site is given up, because Marathon reserves no other while the instance has one.
+                    # The site is given up, because Marathon reserves no other spare site while the instance has this
+                    # one.
                     failures.append(failure)
                     self._residents.cancel(resident.id)
                 else:
@@ -319,14 +336,14 @@ class _Mover:
         assert stopped.site
         assert stopped.spare
         targets = {volume.path: volume.id for volume in stopped.spare.volumes}
-        # A release in the meantime may have added a volume, whose data would be left behind.
+        # A deployment in the meantime may have added a volume, whose data would be left behind.
         if any(volume.path not in targets for volume in stopped.site.volumes):
             raise MesosctlError(f"{stopped.app} has got another volume since its move began", fix="run this again")
 
         for volume in stopped.site.volumes:
             self._context.events.say(f"{stopped.app}: stopped; copying volume {volume.path} to {destination.name}")
-            # Only the agent knows for sure that the task is gone. Marathon also counts a task as gone if it cannot
-            # reach it.
+            # Wait for the agent, since only it knows for sure that the task is gone. Marathon also counts an
+            # unreachable task as gone.
             source = await_volume(self._context, volume.id, self._host.name)
             target = await_volume(self._context, targets[volume.path], destination.name)
             with self._meter(stopped.app, None) as on_progress:
@@ -335,8 +352,8 @@ class _Mover:
     def _finish(self, resident: Resident) -> None:
         """Wait until the instance works on the copy, and then release the original volumes.
 
-        If it does not work, return it to the original where that is safe, or else keep both. In either case, raise
-        MesosctlError.
+        If the instance does not work, move it back to the original where that is safe, or else keep both sites. In
+        either case, raise MesosctlError.
         """
         try:
             moved = self._residents.wait_ready(resident.id)
@@ -357,8 +374,9 @@ class _Mover:
         self._context.events.say(f"{resident.app}: moved with its data, and {state} on {moved.site.host}")
 
     def _handle_failure_on_copy(self, resident: Resident, reason: str) -> MesosctlError:
-        """Move the instance back to its original if that loses nothing. Return an error that says which data is
-        valid.
+        """Move the instance back to its original if that loses nothing.
+
+        Returns the error to raise, which says whether the original or the copy is valid now.
         """
         if self._return_to_original(resident):
             what = f"{resident.app} did not start on the copy of its volume, and has returned to the original: {reason}"
@@ -390,16 +408,18 @@ class _Mover:
         return stopped.awaits_first_start
 
     def _can_fill(self, spare: VolumeSite) -> bool:
-        """Return whether a spare site from an earlier run is on another agent that is usable and reports its
-        volumes.
+        """Whether the data can be copied to a spare site from an earlier run.
+
+        The site must be on another agent, which is usable and reports the site's volumes.
         """
         return not is_on(spare, self._hostnames) and bool(
             self._find_destination(spare.host) and self._fetch_site_volumes(spare)
         )
 
     def _fetch_site_volumes(self, site: VolumeSite | None) -> dict[str, StoredVolume]:
-        """Ask a site's agent for its volumes, and return them by path. The result is empty unless it reports them
-        all.
+        """Ask a site's agent for the site's volumes, and return them by path.
+
+        The result is empty if the agent does not report all of them.
         """
         cluster = self._context.cluster
         hosts = [host for host in cluster.with_role(Role.AGENT) if is_on(site, list_agent_hostnames(cluster, host))]
@@ -412,8 +432,9 @@ class _Mover:
         return {volume.path: present[volume.id] for volume in site.volumes}
 
     def _require_destination(self, resident: Resident) -> Host:
-        """Return the host of an instance's spare site. Raises MesosctlError if that is no usable agent of the
-        inventory.
+        """Return the host of an instance's spare site.
+
+        Raises MesosctlError if the site is not on a usable agent of the inventory.
         """
         if resident.spare and (destination := self._find_destination(resident.spare.host)):
             return destination

@@ -3,6 +3,8 @@
 For consistent data, the instance must not run while its volumes are read. If the host's disk has room, the volumes are
 first copied there (`local_copy.py`), and the instance starts again before the slow download. Otherwise it stays stopped
 for the whole transfer.
+
+A `Resident` is an instance with persistent volumes. It is "suspended" if it was stopped by scaling its app down.
 """
 
 from __future__ import annotations
@@ -50,7 +52,7 @@ class VolumeReader:
         self._copies_locally = copies_locally
         self._stops = Pauses(context)
         self._lost_copies: set[str] = set()
-        """The ids of the instances whose local copy was lost. They do not get another."""
+        """The ids of the instances whose local copy was lost. No second copy is made for them."""
 
     @contextmanager
     def open_streams(
@@ -61,6 +63,8 @@ class VolumeReader:
         If `instance` is given, it is stopped, so that all streams show the same moment. It starts again once the local
         copies are made, or else when the block ends. `is_live` tolerates files that change while they are read.
         """
+        # Closing `pause` lets the instance start again. Closing `copy_scripts` ends the scripts that keep the local
+        # copies, which deletes the copies.
         with ExitStack() as pause, ExitStack() as on_host:
             copies = self._prepare_copies(instance, volumes, on_host) if instance else []
 
@@ -91,7 +95,8 @@ class VolumeReader:
     def await_return(self, *, done: str = "") -> None:
         """Wait until the stopped instances are ready again.
 
-        Raises InstanceNotBack otherwise. Its message includes `done`, which says what has been achieved.
+        Raises InstanceNotBack if one does not become ready. The error's message includes `done`, which says what has
+        been achieved.
         """
         self._stops.await_return(done=done)
 
@@ -100,8 +105,8 @@ class VolumeReader:
     ) -> list[LocalCopy]:
         """Return a `LocalCopy` for each volume, measured but not yet made, or an empty list if copies cannot be used.
 
-        Either all volumes get a copy or none does, because a single volume without one keeps the instance stopped
-        anyway. `on_host` owns the copies' scripts.
+        Either all volumes get a copy or none does, because a single volume without a copy keeps the instance stopped
+        anyway. The scripts that keep the copies on the host run until `copy_scripts` is closed.
         """
         if not self._copies_locally or instance.suspended or instance.id in self._lost_copies:
             return []
@@ -148,9 +153,10 @@ class VolumeReader:
 
 
 def _require_room(demands: Sequence[Demand], host: str) -> None:
-    """Raise NoCopy unless all copies fit. Volumes on the same disk share its free space."""
+    """Raise CopyError unless all copies fit. Volumes on the same disk share its free space."""
     for demand in demands:
         needed = sum(other.needed for other in demands if other.device == demand.device)
         if needed > demand.room:
+            # The needed size is rounded up, and the available size down.
             sizes = f"it needs {-(-needed // 2**20)} MB, and the disk has {demand.room // 2**20} MB to spare"
             raise NoCopy(sizes, where=host)

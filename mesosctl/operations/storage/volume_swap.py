@@ -1,14 +1,17 @@
 """Shell scripts that replace the contents of a persistent volume, for agents that cannot do that themselves.
 
-The bundled agent swaps in new data on request, and keeps the old in its trash. The agent of Apache Mesos cannot, so
-`volume_data.py` runs these scripts as root. Each replacement, or *filling*, has its own folder on the volume's disk,
-which only root can enter:
+The agent of mesosctl's own Mesos swaps in new data on request, and keeps the old data in its "trash" folders. The agent
+of Apache Mesos cannot, so `volume_data.py` runs these scripts as root. Each replacement, or *filling*, has its own
+folder on the volume's disk, which only root can enter:
 
     FOLDER/incoming    the new data while it arrives. It is only a copy, so a later filling deletes any leftovers
     FOLDER/data        the previous contents. They are deleted only when the host is emptied
 
 The volume is untouched until all new data is on the disk. The swap then only renames files, and finishes even if the
 connection is lost. If the host loses power meanwhile, every file is still in the volume, in `incoming` or in `data`.
+
+The scripts get three variables: `volume` is the volume's path, `folder` is FOLDER, and `siblings` is a glob for the
+names of the folders of all fillings of this volume.
 """
 
 from __future__ import annotations
@@ -23,12 +26,15 @@ from pathlib import PurePosixPath
 from mesosctl.clients.volumes import Json, Volume
 
 ON_WHOLE_DISK = ".trash-" + "[0-9a-f]" * 8
-"""The glob for the folders of fillings inside a volume that is a whole disk. The bundled agent's trash matches too."""
+"""The glob for the folders of fillings inside a volume that is a whole disk.
+
+It also matches the trash folders that mesosctl's own agent keeps there.
+"""
 SET_ASIDE = "set-aside"
 """What the swap prints on standard error if the volume had contents."""
 
-# Leftovers are renamed before they are deleted. Otherwise an earlier client that was only suspended could resume, and
-# swap in half-deleted data.
+# Deletes the leftovers of earlier fillings, and creates the folder. Leftovers are renamed before they are deleted.
+# Otherwise an earlier mesosctl process that was only suspended could resume, and swap in half-deleted data.
 _PREPARE = """\
 umask 077
 mkdir -p "${folder%/*}" && cd -P "${folder%/*}" || exit 2
@@ -37,14 +43,16 @@ find . -mindepth 2 -maxdepth 2 -path "./$siblings/stale" -execdir rm -rf --one-f
 find . -mindepth 1 -maxdepth 1 -name "$siblings" -type d -empty -delete
 mkdir -m 700 "$folder" || exit 2
 """
-# On a whole disk the folder lies inside the volume, so the task's account could replace it with a link.
+# Changes into the folder, and checks that it is still ours. On a whole disk the folder lies inside the volume, so the
+# task's account could replace it with a link.
 _ENTER = """\
 cd -P "$folder" || exit 2
 [ "$PWD" = "$(cd -P "${folder%/*}" && pwd)/${folder##*/}" ] && [ -n "$(find . -maxdepth 0 -user root ! -perm /077)" ] ||
   { echo "$folder has been replaced" >&2; exit 2; }
 """
-# An account has different ids on different hosts, and Apache's agent changes the owner of only the volume's top
-# directory.
+# Gives the new files to the first existing account among the arguments (the `heir`), unless one of those accounts owns
+# them already. This is needed because an account has different ids on different hosts, and Apache's agent changes the
+# owner of only the volume's top directory.
 _HAND_OVER = """\
 owner=$(stat -c %u incoming) || exit 2
 heir=
@@ -60,8 +68,8 @@ elif [ -n "$heir" ]; then
 fi
 sync -f .
 """
-# Nothing slow may come before the renames, because an interrupted client lets the instance start without waiting for
-# them.
+# Begins the swap, and ignores signals from here on. Nothing slow may come before the renames: if mesosctl is
+# interrupted, it lets the app start without waiting for them.
 _UNINTERRUPTED = """\
 [ -d incoming ] || { echo 'another command has filled it meanwhile' >&2; exit 2; }
 trap '' HUP INT TERM PIPE
@@ -70,7 +78,8 @@ _SWAP_DIRECTORY = """\
 [ ! -e "$volume" ] || mv -T "$volume" data || exit 2
 mv -T incoming "$volume" || { mv -T data "$volume"; exit 2; }
 """
-# A whole disk is a mount point, which cannot be renamed, so its entries are moved instead.
+# A whole disk is a mount point, which cannot be renamed, so its entries are moved instead. `..` is the volume, and
+# `like A B` gives B the owner and mode of A. The disk's lost+found stays, unless the new data has one.
 _SWAP_ENTRIES = """\
 stays=lost+found
 [ ! -e incoming/lost+found ] || stays=$siblings
@@ -80,6 +89,7 @@ mkdir data && like .. data || exit 2
 move .. data || { move data ..; exit 2; }
 move incoming .. && like incoming .. || { move .. incoming && move data .. && like data ..; exit 2; }
 """
+# Prints `SET_ASIDE` if there are previous contents.
 _REPORT = f"""\
 sync -f . || exit 2
 rmdir data/lost+found data 2>/dev/null
@@ -139,8 +149,9 @@ class Swap:
         return self._build_script(_PREPARE, _ENTER, "mkdir -m 755 incoming\n")
 
     def hand_over(self, accounts: Sequence[str]) -> str:
-        """Return the script that gives the new files to the first of these accounts, unless one of them owns the
-        data.
+        """Return the script that gives the new files to the first of these accounts that exists.
+
+        The script changes nothing if one of the accounts owns the data already.
         """
         return self._build_script(_ENTER, f"set -- {shlex.join(accounts)}\n", _HAND_OVER)
 
@@ -165,6 +176,8 @@ def is_whole_disk(volume: Volume) -> bool:
 
 
 def _folder_prefix(volume: Volume) -> str:
+    """Return the path of a filling's folder, without the part of its name that makes it unique."""
     if is_whole_disk(volume):
         return f"{volume.path}/.trash-"
+    # `parents[2]` is DISK/volumes.
     return f"{PurePosixPath(volume.path).parents[2]}/previous/{volume.id}/"

@@ -22,11 +22,13 @@ from mesosctl.tasks.mesos.flags import agent_flags
 
 SECONDS = 1800.0
 """The time limit for measuring a volume, and for pulling an image."""
-# Files may vanish while the task runs, so the exit status of du means nothing.
+# Prints the bytes that a volume uses. Files may vanish while the task runs, so the exit status of du means nothing.
 USED = "cd {path} && du --summarize --one-file-system --block-size=1 . | cut -f1"
+# Prints the number of a volume's device, and on a second line the bytes that are free on it.
 FREE = "stat --format=%d {path} && echo $(($(stat --file-system --format='%a * %S' {path})))"
-# Docker's client, unlike the agent, finds the credentials for Docker Hub under only one of the Hub's names, so sed
-# rewrites the others.
+# Pulls an image, unless a cached one will do. `logins` is Docker's config with the registry credentials, as a path or
+# as JSON. Docker's client, unlike the agent, finds the credentials for Docker Hub under only one of the Hub's names, so
+# sed rewrites the other names.
 PULL = """\
 export DOCKER_HOST=unix://{socket}
 ! {may_be_cached} || ! docker image inspect -- {image} >/dev/null 2>&1 || exit 0
@@ -51,8 +53,8 @@ class _ScriptFailed(MesosctlError):
 def require_space(context: ClusterReader, copies: Sequence[tuple[Volume, Volume]]) -> None:
     """Raise UnfitTarget unless the data of each source volume fits on the disk of its target volume.
 
-    `copies` has pairs of source and target. The disk must be asked, because a reservation in Mesos says nothing about
-    its real free space.
+    `copies` has pairs of source and target. The free space is measured on the host, because a reservation in Mesos says
+    nothing about it.
     """
     needed: Counter[str] = Counter()
     for source, target in copies:
@@ -88,7 +90,8 @@ def provide_image(context: ClusterReader, host: Host, app: str, image: Image) ->
         if not image.may_have_login:
             fix = f"bring the registry or that tag back, or give the app another image: mesosctl app update {app} FILE"
             raise UnfitTarget(problem, fix=fix) from None
-        # Only a task gets the app's secrets. If its pull fails too, the instance returns to its original volume.
+        # The app's own credentials are secrets that only its task gets, so the task may still be able to pull. If that
+        # fails too, the instance returns to its original volume.
         context.events.warn(f"{app}: {problem}. Its task will try again with the app's own login")
 
 

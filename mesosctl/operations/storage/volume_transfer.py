@@ -1,10 +1,17 @@
 """Implements `mesosctl volume export` and `volume import`: one persistent volume to a tar file, and back.
 
-A `Resident` is an instance of a Marathon app that has persistent volumes. It is *held* (kept stopped) while its volume
-is read or replaced. A *suspended* instance was left out when its app was scaled down, and keeps its volumes.
+The instance that has the volume is kept stopped ("held") while the volume is read or replaced ("filled").
 
-A volume is an *orphan* if Marathon reserved it under a former framework id, so that no instance can get it any more.
-The *trash* is where agents keep the data of deleted and overwritten volumes.
+Words used here:
+
+- resident: an instance of a Marathon app that has persistent volumes. Its `site` is its host and its volumes.
+- suspended: an instance that was stopped by scaling its app down. It keeps its volumes.
+- orphan: a volume that Marathon reserved under a former framework id, so that no instance can get it any more.
+- trash: where agents keep the data of deleted and overwritten volumes. Each is an "entry", and `StoredVolume.entry` is
+  its id. That id is "" for a live volume.
+- holdings: the volumes and the trash that each agent reports.
+- `VolumeUsers`: a snapshot of the holdings and of Marathon's residents. Its `obstacle` is the error with which Marathon
+  failed to list the residents, or None.
 """
 
 from __future__ import annotations
@@ -102,6 +109,7 @@ class ExportPlan(Plan):
     replaces: bool
     """Whether the export overwrites an existing file."""
     copies_locally: bool
+    """Whether to copy the volume on its host first, so that the instance can start again before the download."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -111,8 +119,11 @@ class Transferred(Outcome):
     volume: StoredVolume
     file: FileSummary
     disarmed: int = 0
-    """The number of device files that an import dropped, plus that of files whose set-ID bits it cleared."""
+    """How many device files an import deleted and how many files lost their set-user-ID or set-group-ID bit, in
+    total.
+    """
     pauses: Sequence[Pause] = ()
+    """The instances that an export has stopped."""
 
 
 @dataclass(kw_only=True)
@@ -136,8 +147,9 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
         return ()
 
     def plan(self, context: ClusterReader) -> ExportPlan:
-        """Find the volume and the instance to stop. Ask for confirmation only if an app stops or a file is
-        overwritten.
+        """Find the volume and the instance to stop.
+
+        The plan asks for confirmation only if an app is stopped or a file is overwritten.
         """
         replaces = self.target.replaces()
         users = VolumeUsers.ask(context, _fetch_holdings_with_fallback(context))
@@ -167,6 +179,8 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
             ):
                 return volume_file.write(stream, count_bytes(chunks, on_progress))
 
+        # The host deletes its local copy if its disk fills up. The export then has to begin again, which a pipe does
+        # not allow.
         file = reader.retry_on_lost_copy(write) if self.target.is_file else write()
         reader.await_return(done=f"{self.target.name} is complete")
         return Transferred(volume=volume, file=file, pauses=reader.pauses)
@@ -174,7 +188,8 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
     def _find_volume(self, users: VolumeUsers) -> StoredVolume:
         """Return the trash entry or the volume that the operator has chosen. Raises RefusedError if there is none.
 
-        An orphan that no instance refers to is chosen only if nothing else matches.
+        A "leftover", which is an orphan that no instance refers to, is chosen only if nothing else matches. A "spare"
+        volume, which is the unused side of an unfinished move to another host, is never chosen.
         """
         trash = (entry for agent in users.holdings for entry in agent.trash)
         volume = next((entry for entry in trash if entry.entry == self.choice.owner), None)
@@ -185,6 +200,7 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
         )
 
         if volume is None:
+            # An agent that has not answered might have the volume, so that is reported first.
             require_reports(users.holdings)
             if spare := self.choice.select_from(users.list_spare_volumes()):
                 what = f"this volume of {spare.app} is left from an unfinished move, and is not the valid one"
@@ -201,7 +217,7 @@ class ImportPlan(Plan):
     instance: Resident | None = None
     """The instance that is kept stopped during the import, if any."""
     previous: str = ""
-    """Where the volume's current contents will be set aside; "" for the trash."""
+    """The path at which the volume's current contents will be set aside, or "" if they go to the trash."""
     size: int | None = None
     """The size of the new data in bytes, or None if it comes from a pipe."""
     orphan: StoredVolume | None = None
@@ -227,10 +243,12 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return ()
 
     def plan(self, context: ClusterReader) -> ImportPlan:
-        """Decide which volume gets the data, verify the file, and estimate which trash entries may have to make
-        room.
+        """Decide which volume gets the data, and verify the file.
+
+        The plan also lists the trash entries that may be deleted to make room.
         """
         users = VolumeUsers.ask(context, measure_holdings(context))
+        # An orphan that no instance refers to (a "leftover") can be chosen only by its persistence id.
         by_id = next((volume for volume in users.list_valid_volumes() if volume.id == self.choice.owner), None)
         volume = self.choice.select_from([by_id] if by_id else users.without_leftovers())
 
@@ -246,7 +264,11 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return replace(plan, endangered=fill_cost.estimate([_describe_fill(plan, context)], users.holdings).endangered)
 
     def _plan_first_volume(self, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
-        """Plan an import into an app that has no volume yet. Raises an error unless that is certain."""
+        """Plan an import into an app that has no volume yet.
+
+        Raises MesosctlError if the app may have a volume after all: if an agent or Marathon does not answer, if the app
+        has an instance, or if `--limit` excludes some hosts.
+        """
         app = absolute(self.choice.owner)
         require_reports(users.holdings)
         if users.obstacle:
@@ -263,7 +285,8 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         """Plan an import into an app whose volume is an orphan.
 
         No instance would ever see data that went into the orphan, so the app gets a new instance with new volumes.
-        Raises RefusedError if Marathon cannot do that, or if the app has not been scaled to 0.
+        Raises RefusedError if Marathon cannot list its residents, and so cannot add one, or if the app has not been
+        scaled to 0.
         """
         app, stranded = orphan.app, users.find_owner(orphan)
         if users.obstacle:
@@ -286,7 +309,8 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
     def _plan_existing(self, volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import that overwrites an existing volume."""
         previous = locate_previous_contents(context.cluster, volume)
-        # An earlier release of the bundled agent reports no disk, and cannot fill volumes.
+        # An earlier release of mesosctl's own Mesos cannot fill volumes. It shows three signs: Marathon does not list
+        # residents, the agent reports no disk, and the old contents would go to a trash (so this is not Apache Mesos).
         if users.obstacle and not volume.disk and not previous:
             raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=users.obstacle.fix)
 
@@ -297,7 +321,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return ImportPlan(question=question, app=volume.app, volume=volume, instance=instance, previous=previous)
 
     def apply(self, plan: ImportPlan, context: ClusterWriter) -> Transferred:
-        """Import the data, with the volume's instance stopped meanwhile, and wait until that is ready again."""
+        """Import the data while the volume's instance is stopped, and then wait until the instance is ready again."""
         if plan.volume is None:
             return self._fill_new(plan, context)
 
@@ -340,7 +364,8 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         try:
             with self.meter(volume.app or volume.id, size) as on_progress:
                 filled = fill_volume(context, volume, count_bytes(self.source.chunks(), on_progress), size=size)
-        # A refusal would mean that nothing has changed, but the instance has already been stopped.
+        # RefusedError tells the operator that nothing has been done. But the instance has been stopped by now, so raise
+        # an ordinary error.
         except RefusedError as error:
             raise MesosctlError(error.what, where=error.where, fix=f"the volume is unchanged; {error.fix}") from None
         assert self.source.summary
@@ -389,9 +414,10 @@ def _fetch_resident_definition(app: str, context: ClusterReader) -> Spec:
 
 
 def _require_instance_for_volume(volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> None:
-    """Raise RefusedError if no instance would use the imported data, or if the servers cannot tell.
+    """Raise RefusedError if no instance would use the data that is imported into this volume.
 
-    That is the case if the cluster's Marathon has created the volume, but none of its instances has it any more.
+    No instance would if the cluster's Marathon has created the volume, but none of its instances has the volume any
+    more. The error is also raised if the master or Marathon does not answer, so that the volume might be an orphan.
     """
     if users.orphans is None:
         what = f"cannot tell whether an instance of {volume.app} will get this volume: the servers do not answer"
@@ -409,11 +435,12 @@ def _require_instance_for_volume(volume: StoredVolume, users: VolumeUsers, conte
 def _fetch_holdings_with_fallback(context: ClusterReader) -> list[Holdings]:
     """Return the volumes and the trash of each selected agent, even of one that does not answer.
 
-    It must be possible to export data from a host whose agent no longer starts, so there the work directory is read
-    over SSH instead.
+    It must be possible to export data from a host whose agent no longer starts. On such a host, the agent's work
+    directory is read over SSH instead.
     """
     holdings = {agent.host: agent for agent in measure_holdings(context)}
     if silent := [context.cluster.host(agent.host) for agent in holdings.values() if agent.error]:
+        # `survey_hosts` reads the work directories, and `list_workloads_at_risk` turns the result into holdings.
         context.survey_hosts(silent)
         holdings |= {agent.host: agent for agent in list_workloads_at_risk(context.on(*silent))}
     return list(holdings.values())

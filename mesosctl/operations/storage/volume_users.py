@@ -2,7 +2,9 @@
 
 Two sources are combined. Each agent reports its tasks and volumes (`Holdings`). Marathon lists the instances that have
 persistent volumes (`Resident`), each with its *site*: the volumes that it uses. While volumes move to another agent,
-the unused ones are the *spare* site. A *hold* tells Marathon to keep an instance stopped, and states a reason.
+the unused ones are the *spare* site: first the new copy, and after the instance has switched to that, the original. A
+*hold* tells Marathon to keep an instance stopped, and states a reason. A *suspended* instance was stopped by scaling
+its app down.
 """
 
 from __future__ import annotations
@@ -23,7 +25,10 @@ WAIT_SECONDS = 300.0
 """How long an instance may take to stop, and to be healthy again."""
 NO_STOP = "or add --no-stop, for a copy that may be inconsistent"
 UNFINISHED_RESTORE = "an unfinished `restore --app`"
-"""The reason that `restore --app` gives for its holds. They never expire, as the volumes may be only half restored."""
+"""The reason that `restore --app` gives for its holds.
+
+Those holds never expire, because the volumes may be only half restored.
+"""
 
 
 def advise_finishing_restore(app: str) -> str:
@@ -55,12 +60,14 @@ class VolumeUsers:
             return cls(holdings, obstacle=error, orphans=orphans)
 
     def find_owner(self, volume: StoredVolume) -> Resident | None:
-        """Return the instance whose site has this volume, even if the volume is an orphan that it cannot use."""
+        """Return the instance whose site has this volume, even if the volume is an orphan that the instance cannot
+        use.
+        """
         sites = ((resident, resident.site) for resident in self.residents if resident.site)
         return next((resident for resident, site in sites if volume.id in (own.id for own in site.volumes)), None)
 
     def lacks_volumes(self, resident: Resident) -> bool:
-        """Return whether an instance has volumes of which no agent reports any, as when its host is down."""
+        """Return whether an instance has volumes, but no agent reports any of them, as when its host is down."""
         reported = {volume.id for agent in self.holdings for volume in agent.volumes}
         return resident.site is not None and reported.isdisjoint(volume.id for volume in resident.site.volumes)
 
@@ -88,10 +95,11 @@ class VolumeUsers:
         return [volume for agent in self.holdings for volume in agent.volumes if volume.id in ids]
 
     def instance_to_stop(self, volume: StoredVolume, *, otherwise: str = "") -> Resident | None:
-        """Return the instance to stop before a volume is read or replaced, or None if it has none and is unused.
+        """Return the instance to stop before a volume is read or replaced.
 
-        Raises RefusedError if another command holds the instance, or if a task that Marathon cannot stop uses the
-        volume. `otherwise` is an alternative for the operator, which is added to the error's advice.
+        Returns None if the volume has no instance and is unused. Raises RefusedError if another command holds the
+        instance, or if a task that Marathon cannot stop uses the volume. `otherwise` is an alternative for the
+        operator, which is added to the error's advice.
         """
         if resident := self.find_owner(volume):
             if resident.held_for:
@@ -124,7 +132,7 @@ class VolumeUsers:
     def is_in_use(self, volume: StoredVolume) -> bool:
         """Return whether a task may be using the volume.
 
-        Some agents report no details about volumes, only their tasks. Then any task of the same app counts.
+        Some agents report neither a volume's disk nor the tasks that use it. On those, any task of the same app counts.
         """
         if volume.disk:
             return bool(volume.used_by)
@@ -151,8 +159,8 @@ class Pauses:
     def keep_stopped(self, instance: Resident | None, volumes: Sequence[StoredVolume]) -> Iterator[None]:
         """Keep the instance that has these volumes stopped during the block. Does nothing if `instance` is None.
 
-        It first waits for the instance that was stopped before. If that does not become ready, it raises
-        InstanceNotBack and stops nothing.
+        This first waits for the instance that was stopped before. If that instance does not become ready,
+        InstanceNotBack is raised, and nothing is stopped.
         """
         if instance is None:
             yield
@@ -170,6 +178,7 @@ class Pauses:
             with residents.keep_stopped(instance.id, context.action) as held:
                 if held.site != instance.site:
                     raise MesosctlError(f"the volumes of {instance.app} have just moved", fix="run this again")
+                # The agent has to confirm that no task uses the volumes any more.
                 for volume in volumes:
                     await_volume(context, volume.id, host)
                 yield
@@ -180,7 +189,8 @@ class Pauses:
     def await_return(self, *, done: str = "") -> None:
         """Wait until the stopped instances are ready again.
 
-        Raises InstanceNotBack otherwise. Its advice includes `done`, which says what has been achieved.
+        Raises InstanceNotBack if one does not become ready. The error's advice includes `done`, which says what has
+        been achieved.
         """
         while self._returning:
             instance = self._returning[0]

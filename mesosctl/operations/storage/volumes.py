@@ -1,8 +1,11 @@
 """Implements `mesosctl volume restore` and `volume purge`, which recover or delete data in the agents' trash.
 
-When a persistent volume is destroyed, an agent of the bundled runtime keeps its data for a while, as an *entry* of its
+When a persistent volume is destroyed, an agent of mesosctl's own Mesos keeps its data for a while, as an *entry* of its
 *trash*. An entry can be restored into an existing volume on the same disk. It can also be given a *claim*: a prefix of
 persistence ids, so that the next matching volume on that disk starts with the entry's data.
+
+An agent's `Holdings` list its live volumes and its trash, both as `StoredVolume`. For an entry, `entry.entry` is its id
+in the trash, and `entry.id` is the persistence id that its volume had.
 """
 
 from __future__ import annotations
@@ -35,15 +38,15 @@ class VolumeRestoration(Plan):
     app: str = ""
     """The app or pod that gets the data; "" for another framework."""
     unclaimed: Sequence[StoredVolume] = ()
-    """Other entries on the same disk that have had the same claim so far."""
+    """The other entries on the same disk that have had the same claim so far, and will lose it."""
 
 
 @dataclass(kw_only=True)
 class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     """The operation that restores an entry of the trash into a volume.
 
-    `replace` allows it to overwrite a volume that has data. `next_volume` claims the app's next volume, even if it has
-    one now.
+    `replace` allows it to overwrite a volume that has data. `next_volume` claims the app's next volume, even if the app
+    has a volume now.
     """
 
     name: str
@@ -65,6 +68,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         entry = self._find_entry(holdings)
 
         live = [volume for agent in holdings for volume in agent.volumes]
+        # The target is a live volume with the given id or the entry's former id, or else a volume of the app.
         by_id = [volume for volume in live if volume.id == (self.to or entry.id)]
         if by_id:
             app = by_id[0].app
@@ -107,6 +111,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         Marathon gives each volume a new id, so the claim is the prefix `APP#NAME#`. Another framework is expected to
         use the same id again.
         """
+        # A name with `#` is a persistence id, not an app.
         if entry.app and app and "#" not in app:
             claim = f"{id_prefix(app)}{volume_name(entry)}#"
         elif self.to:
@@ -216,7 +221,7 @@ def _require_trash(cluster: Cluster) -> None:
 
 
 def find_trash_entries(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]:
-    """Return the trash entry with this id, or else all entries of the app or the persistence id with this name.
+    """Return the trash entry whose id is `name`, or else all entries whose app or persistence id is `name`.
 
     Raises MesosctlError if there is none.
     """
@@ -242,7 +247,7 @@ def measure_holdings(context: ClusterReader) -> list[Holdings]:
 
 
 def require_reports(holdings: Sequence[Holdings]) -> None:
-    """Raise MesosctlError if an agent has not answered, because it might have any volume."""
+    """Raise MesosctlError if an agent has not answered, because the wanted volume might be on that agent."""
     if silent := [agent for agent in holdings if agent.error]:
         assert silent[0].error
         raise MesosctlError(
