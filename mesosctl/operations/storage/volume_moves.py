@@ -76,7 +76,7 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
 
     Raises RefusedError if the volumes might be movable, but cannot be moved right now, or if that cannot be found out.
     """
-    names = list_agent_hostnames(context.cluster, host)
+    hostnames = list_agent_hostnames(context.cluster, host)
     volumes = [volume for agent in holdings for volume in agent.volumes if volume.app]
 
     try:
@@ -87,7 +87,7 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
             residents, agents = Residents(apis.marathon).list(), apis.master().agents()
     except ResidentsUnsupported:
         reason = "this Marathon cannot move volumes"
-        plan = volume_plan.plan_without_move_support(workloads, names, reason)
+        plan = volume_plan.plan_without_move_support(workloads, hostnames, reason)
         # A cluster with a trash for destroyed volumes runs mesosctl's own Marathon. It must be of an earlier release,
         # so an upgrade would make the move possible.
         if plan.losses and context.cluster.can(Capability.TRASH):
@@ -105,7 +105,7 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
         (agent for agent in agents if is_agent_of_host(agent, host) and (agent.connected or agent.deactivated)), None
     )
     is_silent = own_agent is None or any(agent.error for agent in holdings)
-    if is_silent and any(is_on(resident.site, names) for resident in residents):
+    if is_silent and any(is_on(resident.site, hostnames) for resident in residents):
         raise _make_move_refusal(
             host, "its agent is not responding", f"mesosctl restart mesos-agent --limit {host.name}"
         )
@@ -118,12 +118,12 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
         destinations.append(make_successor(own_agent, successor))
 
     # An agent that is merely down could take a volume later. Such a volume blocks the move for now, but is not lost.
-    absent: list[str] = []
+    absent_hostnames: list[str] = []
     for other in context.cluster.with_role(Role.AGENT):
         if other.name != host.name and not any(is_agent_of_host(agent, other) for agent in destinations):
-            absent.append(agent_flags(context.cluster, other)["hostname"])
+            absent_hostnames.append(agent_flags(context.cluster, other)["hostname"])
 
-    planner = VolumePlanner(residents, workloads, destinations, names, preferred or successor, absent)
+    planner = VolumePlanner(residents, workloads, destinations, hostnames, preferred or successor, absent_hostnames)
     plan = planner.plan({volume.id for volume in volumes})
     # A hindrance is a reason why an instance cannot move now, although it may later. The dicts remove duplicates.
     if plan.hindrances:
@@ -138,15 +138,15 @@ def plan_giving_up(context: ClusterReader, host: Host) -> VolumePlan:
     if not host.has(Role.AGENT):
         return VolumePlan()
 
-    names = list_agent_hostnames(context.cluster, host)
+    hostnames = list_agent_hostnames(context.cluster, host)
     try:
         workloads = _fetch_resident_workloads(context, host)
         if not workloads:
             return VolumePlan()
         with context.apis() as apis:
-            return volume_plan.plan_giving_up_all(Residents(apis.marathon).list(), names)
+            return volume_plan.plan_giving_up_all(Residents(apis.marathon).list(), hostnames)
     except ResidentsUnsupported:
-        return volume_plan.plan_without_move_support(workloads, names, "")
+        return volume_plan.plan_without_move_support(workloads, hostnames, reason="")
     except MesosctlError:
         return VolumePlan(is_known=False)
 
@@ -163,7 +163,7 @@ def move_volumes(
     except ResidentsUnsupported:
         unmoved = volume_plan.plan_without_move_support(workloads, list_agent_hostnames(context.cluster, host), "")
         # Continuing would lose the volumes of an app that the confirmed plan did not list.
-        if not unmoved.lost_apps <= plan.lost_apps:
+        if not unmoved.lost_apps.issubset(plan.lost_apps):
             raise
 
 
@@ -318,15 +318,17 @@ class _Mover:
             raise MesosctlError(what, where=self._host.name, fix="`mesosctl doctor` says why; then run this again")
 
         workload = _fetch_resident_workloads(self._context, self._host).get(reserved.app)
-        # Images come first, because they may take space on the same disk.
-        for image in requirements.list_images(workload) if workload and not reserved.suspended else ():
-            self._context.events.say(f"{reserved.app}: getting {printable(image.name)} onto {destination.name}")
-            provide_image(self._context, destination, reserved.app, image)
+        # Images come first, because they may take space on the same disk. A suspended instance needs none.
+        if workload and not reserved.suspended:
+            for image in requirements.list_images(workload):
+                self._context.events.say(f"{reserved.app}: getting {printable(image.name)} onto {destination.name}")
+                provide_image(self._context, destination, reserved.app, image)
 
+        # A volume that was added since the instance last started is not in `sources`, and has nothing to copy.
         copies = [
             (sources[volume.path], await_volume(self._context, volume.id, destination.name))
             for volume in reserved.spare.volumes
-            if volume.path in sources  # one that was added since the instance last started has nothing to copy
+            if volume.path in sources
         ]
         require_space(self._context, copies)
 
@@ -412,9 +414,9 @@ class _Mover:
 
         The site must be on another agent, which is usable and reports the site's volumes.
         """
-        return not is_on(spare, self._hostnames) and bool(
-            self._find_destination(spare.host) and self._fetch_site_volumes(spare)
-        )
+        if is_on(spare, self._hostnames):
+            return False
+        return bool(self._find_destination(spare.host) and self._fetch_site_volumes(spare))
 
     def _fetch_site_volumes(self, site: VolumeSite | None) -> dict[str, StoredVolume]:
         """Ask a site's agent for the site's volumes, and return them by path.

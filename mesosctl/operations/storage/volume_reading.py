@@ -65,11 +65,11 @@ class VolumeReader:
         """
         # Closing `pause` lets the instance start again. Closing `copy_scripts` ends the scripts that keep the local
         # copies, which deletes the copies.
-        with ExitStack() as pause, ExitStack() as on_host:
-            copies = self._prepare_copies(instance, volumes, on_host) if instance else []
+        with ExitStack() as pause, ExitStack() as copy_scripts:
+            copies = self._prepare_copies(instance, volumes, copy_scripts) if instance else []
 
             pause.enter_context(self._stops.keep_stopped(instance, volumes))
-            if instance and copies and self._make_copies(instance, copies, on_host):
+            if instance and copies and self._make_copies(instance, copies, copy_scripts):
                 pause.close()
                 streams = [self._download_copy(instance, copy) for copy in copies]
                 is_copied = True
@@ -79,7 +79,7 @@ class VolumeReader:
 
             if instance and not instance.suspended:
                 self.pauses.append(Pause(instance.app, instance.id, volumes[0].host, local_copy=is_copied))
-            yield [on_host.enter_context(closing(stream)) for stream in streams]
+            yield [copy_scripts.enter_context(closing(stream)) for stream in streams]
 
     def retry_on_lost_copy(self, write: Callable[[], Written]) -> Written:
         """Call `write` until it completes without losing a local copy, and return its result.
@@ -101,7 +101,7 @@ class VolumeReader:
         self._stops.await_return(done=done)
 
     def _prepare_copies(
-        self, instance: Resident, volumes: Sequence[StoredVolume], on_host: ExitStack
+        self, instance: Resident, volumes: Sequence[StoredVolume], copy_scripts: ExitStack
     ) -> list[LocalCopy]:
         """Return a `LocalCopy` for each volume, measured but not yet made, or an empty list if copies cannot be used.
 
@@ -111,32 +111,32 @@ class VolumeReader:
         if not self._copies_locally or instance.suspended or instance.id in self._lost_copies:
             return []
 
-        copies = [on_host.enter_context(LocalCopy.start_script(self._context, volume)) for volume in volumes]
+        copies = [copy_scripts.enter_context(LocalCopy.start_script(self._context, volume)) for volume in volumes]
         try:
             _require_room([copy.measure() for copy in copies], volumes[0].host)
-        except NoCopy as obstacle:
-            self._abandon_copies(instance, obstacle, on_host)
+        except NoCopy as error:
+            self._abandon_copies(instance, error, copy_scripts)
             return []
         return copies
 
-    def _make_copies(self, instance: Resident, copies: Sequence[LocalCopy], on_host: ExitStack) -> bool:
+    def _make_copies(self, instance: Resident, copies: Sequence[LocalCopy], copy_scripts: ExitStack) -> bool:
         """Make the local copies, and return whether all succeeded."""
         try:
             for copy in copies:
                 copy.make()
-        except NoCopy as obstacle:
-            self._abandon_copies(instance, obstacle, on_host)
+        except NoCopy as error:
+            self._abandon_copies(instance, error, copy_scripts)
             return False
 
         self._context.events.say(f"Copied the data of {instance.app} on its host; starting it again")
         return True
 
-    def _abandon_copies(self, instance: Resident, obstacle: NoCopy, on_host: ExitStack) -> None:
+    def _abandon_copies(self, instance: Resident, error: NoCopy, copy_scripts: ExitStack) -> None:
         """Delete the local copies, and warn that the instance will be stopped for the whole transfer."""
-        on_host.close()
+        copy_scripts.close()
         self._context.events.warn(
             f"{instance.app} will be stopped for the whole transfer, "
-            f"because {obstacle.where} cannot keep a local copy: {obstacle.what}"
+            f"because {error.where} cannot keep a local copy: {error.what}"
         )
 
     def _download_copy(self, instance: Resident, copy: LocalCopy) -> Stream:

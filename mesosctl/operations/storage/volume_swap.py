@@ -133,8 +133,8 @@ class Swap:
     @classmethod
     def for_volume(cls, volume: Volume) -> Swap:
         """Return a new filling of a volume, with a unique name for its folder."""
-        moment = "" if is_whole_disk(volume) else time.strftime("%Y%m%dT%H%M%SZ-", time.gmtime())
-        return cls(volume, _folder_prefix(volume) + moment + secrets.token_hex(4))
+        timestamp = "" if is_whole_disk(volume) else time.strftime("%Y%m%dT%H%M%SZ-", time.gmtime())
+        return cls(volume, _folder_prefix(volume) + timestamp + secrets.token_hex(4))
 
     @property
     def incoming(self) -> str:

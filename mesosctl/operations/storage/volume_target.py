@@ -103,6 +103,7 @@ def _run_script(context: ClusterReader, host: str, script: str) -> list[str]:
         result = connection.run(f"export PATH={PATH} LC_ALL=C\n{script}\n", lines.append, timeout=SECONDS)
 
     if result.exit_status != 0:
-        reason = printable(result.errors.strip().rpartition("\n")[2]) or f"exit status {result.exit_status}"
+        last_error_line = result.errors.strip().rpartition("\n")[2]
+        reason = printable(last_error_line) or f"exit status {result.exit_status}"
         raise _ScriptFailed(reason, where=host, fix="correct that, then run this again")
     return lines

@@ -64,29 +64,30 @@ class VolumeChoice:
 
         Raises RefusedError, with a list of the candidates, if the owner has volumes but not exactly one matches.
         """
-        owned = [volume for volume in volumes if self.owner == volume.id or absolute(self.owner) == volume.app]
-        named = [volume for volume in owned if not self.name or self._is_name_of(volume)]
-        if len(named) == 1:
-            return named[0]
-        if not owned:
+        owner_volumes = [volume for volume in volumes if self.owner == volume.id or absolute(self.owner) == volume.app]
+        matching = [volume for volume in owner_volumes if not self.name or self._is_name_of(volume)]
+        if len(matching) == 1:
+            return matching[0]
+        if not owner_volumes:
             return None
 
         choices = "".join(
-            f"\n    {shlex.quote(volume.id)}  ({volume.container_path} on {volume.host})" for volume in named or owned
+            f"\n    {shlex.quote(volume.id)}  ({volume.container_path} on {volume.host})"
+            for volume in matching or owner_volumes
         )
         raise RefusedError(
-            f"{self.owner} has {len(named)} volumes" if named else f"{self.owner} has no volume {self.name}",
+            f"{self.owner} has {len(matching)} volumes" if matching else f"{self.owner} has no volume {self.name}",
             fix=f"choose one with --volume and --limit, or give its id in place of the app:{choices}",
         )
 
     def require_one_defined(self, definition: Spec) -> None:
         """Raise RefusedError unless this selects exactly one of the volumes in an app's or pod's definition."""
         defined = list(_volume_sizes(definition))
-        named = [name for name in defined if not self.name or name in (self.name, volume_name_for(self.name))]
-        if len(named) != 1:
+        matching = [name for name in defined if not self.name or name in (self.name, volume_name_for(self.name))]
+        if len(matching) != 1:
             app = definition["id"]
             raise RefusedError(
-                f"{app} has {len(named)} volumes" if named else f"{app} has no volume {self.name}",
+                f"{app} has {len(matching)} volumes" if matching else f"{app} has no volume {self.name}",
                 fix=f"choose one with --volume: {', '.join(defined)}",
             )
 
@@ -96,7 +97,8 @@ class VolumeChoice:
         Agents know a volume with an absolute container path only by the name that Marathon derives from that path, so
         that name is tried too.
         """
-        return not {self.name, volume_name_for(self.name)}.isdisjoint((volume.container_path, volume_name(volume)))
+        wanted_names = {self.name, volume_name_for(self.name)}
+        return volume.container_path in wanted_names or volume_name(volume) in wanted_names
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -151,20 +153,20 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
 
         The plan asks for confirmation only if an app is stopped or a file is overwritten.
         """
-        replaces = self.target.replaces()
-        users = VolumeUsers.ask(context, _fetch_holdings_with_fallback(context))
-        volume = self._find_volume(users)
+        overwrites_file = self.target.replaces()
+        volume_users = VolumeUsers.ask(context, _fetch_holdings_with_fallback(context))
+        volume = self._find_volume(volume_users)
 
-        stops = self.stops and not volume.entry
-        instance = users.instance_to_stop(volume, otherwise=NO_STOP) if stops else None
-        interrupts = instance is not None and not instance.stopped
+        stops_instance = self.stops and not volume.entry
+        instance = volume_users.instance_to_stop(volume, otherwise=NO_STOP) if stops_instance else None
+        interrupts_app = instance is not None and not instance.stopped
 
         return ExportPlan(
-            question=f"Export the volume of {volume.app or volume.id}?" if interrupts or replaces else "",
+            question=f"Export the volume of {volume.app or volume.id}?" if interrupts_app or overwrites_file else "",
             volume=volume,
             instance=instance,
-            is_live=not self.stops and not volume.entry and users.is_in_use(volume),
-            replaces=replaces,
+            is_live=not self.stops and not volume.entry and volume_users.is_in_use(volume),
+            replaces=overwrites_file,
             copies_locally=self.copies_locally,
         )
 
@@ -185,24 +187,24 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
         reader.await_return(done=f"{self.target.name} is complete")
         return Transferred(volume=volume, file=file, pauses=reader.pauses)
 
-    def _find_volume(self, users: VolumeUsers) -> StoredVolume:
+    def _find_volume(self, volume_users: VolumeUsers) -> StoredVolume:
         """Return the trash entry or the volume that the operator has chosen. Raises RefusedError if there is none.
 
         A "leftover", which is an orphan that no instance refers to, is chosen only if nothing else matches. A "spare"
         volume, which is the unused side of an unfinished move to another host, is never chosen.
         """
-        trash = (entry for agent in users.holdings for entry in agent.trash)
+        trash = (entry for agent in volume_users.holdings for entry in agent.trash)
         volume = next((entry for entry in trash if entry.entry == self.choice.owner), None)
         volume = (
             volume
-            or self.choice.select_from(users.without_leftovers())
-            or self.choice.select_from(users.list_valid_volumes())
+            or self.choice.select_from(volume_users.without_leftovers())
+            or self.choice.select_from(volume_users.list_valid_volumes())
         )
 
         if volume is None:
             # An agent that has not answered might have the volume, so that is reported first.
-            require_reports(users.holdings)
-            if spare := self.choice.select_from(users.list_spare_volumes()):
+            require_reports(volume_users.holdings)
+            if spare := self.choice.select_from(volume_users.list_spare_volumes()):
                 what = f"this volume of {spare.app} is left from an unfinished move, and is not the valid one"
                 raise RefusedError(what, where=spare.host, fix=f"`mesosctl volume list {spare.app}` shows both")
             raise RefusedError(f"no agent has a volume of {self.choice.owner}", fix="mesosctl volume list shows them")
@@ -247,49 +249,51 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
 
         The plan also lists the trash entries that may be deleted to make room.
         """
-        users = VolumeUsers.ask(context, measure_holdings(context))
+        volume_users = VolumeUsers.ask(context, measure_holdings(context))
         # An orphan that no instance refers to (a "leftover") can be chosen only by its persistence id.
-        by_id = next((volume for volume in users.list_valid_volumes() if volume.id == self.choice.owner), None)
-        volume = self.choice.select_from([by_id] if by_id else users.without_leftovers())
+        by_id = next((volume for volume in volume_users.list_valid_volumes() if volume.id == self.choice.owner), None)
+        volume = self.choice.select_from([by_id] if by_id else volume_users.without_leftovers())
 
         if volume is None:
-            plan = self._plan_first_volume(users, context)
-        elif users.is_orphaned(volume):
-            plan = self._plan_successor(volume, users, context)
+            plan = self._plan_first_volume(volume_users, context)
+        elif volume_users.is_orphaned(volume):
+            plan = self._plan_successor(volume, volume_users, context)
         else:
-            plan = self._plan_existing(volume, users, context)
+            plan = self._plan_existing(volume, volume_users, context)
         self.source.verify()
 
         plan = replace(plan, size=self.source.summary.size if self.source.summary else None)
-        return replace(plan, endangered=fill_cost.estimate([_describe_fill(plan, context)], users.holdings).endangered)
+        return replace(
+            plan, endangered=fill_cost.estimate([_describe_fill(plan, context)], volume_users.holdings).endangered
+        )
 
-    def _plan_first_volume(self, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
+    def _plan_first_volume(self, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import into an app that has no volume yet.
 
         Raises MesosctlError if the app may have a volume after all: if an agent or Marathon does not answer, if the app
         has an instance, or if `--limit` excludes some hosts.
         """
         app = absolute(self.choice.owner)
-        require_reports(users.holdings)
-        if users.obstacle:
-            raise users.obstacle
+        require_reports(volume_users.holdings)
+        if volume_users.obstacle:
+            raise volume_users.obstacle
 
-        if any(resident.app == app for resident in users.residents) or not context.is_whole:
+        if any(resident.app == app for resident in volume_users.residents) or not context.is_whole:
             raise RefusedError(f"these agents have no volume of {app}", fix=f"mesosctl app show {app} says where it is")
 
         definition = _fetch_resident_definition(app, context)
         self.choice.require_one_defined(definition)
         return ImportPlan(question=f"Import into {app}?", app=app, volume=None, definition=definition)
 
-    def _plan_successor(self, orphan: StoredVolume, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
+    def _plan_successor(self, orphan: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import into an app whose volume is an orphan.
 
         No instance would ever see data that went into the orphan, so the app gets a new instance with new volumes.
         Raises RefusedError if Marathon cannot list its residents, and so cannot add one, or if the app has not been
         scaled to 0.
         """
-        app, stranded = orphan.app, users.find_owner(orphan)
-        if users.obstacle:
+        app, stranded = orphan.app, volume_users.find_owner(orphan)
+        if volume_users.obstacle:
             what = f"this volume of {app} is orphaned: Marathon has a new framework id, and no instance will get it"
             fix = f"destroy {app}, run it again so that it gets a new volume, scale it to 0, and import into that"
             raise RefusedError(what, where=orphan.host, fix=fix)
@@ -306,19 +310,19 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
             stranded=stranded,
         )
 
-    def _plan_existing(self, volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
+    def _plan_existing(self, volume: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import that overwrites an existing volume."""
-        previous = locate_previous_contents(context.cluster, volume)
+        set_aside_path = locate_previous_contents(context.cluster, volume)
         # An earlier release of mesosctl's own Mesos cannot fill volumes. It shows three signs: Marathon does not list
         # residents, the agent reports no disk, and the old contents would go to a trash (so this is not Apache Mesos).
-        if users.obstacle and not volume.disk and not previous:
-            raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=users.obstacle.fix)
+        if volume_users.obstacle and not volume.disk and not set_aside_path:
+            raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=volume_users.obstacle.fix)
 
-        instance = users.instance_to_stop(volume)
+        instance = volume_users.instance_to_stop(volume)
         if volume.app and volume.framework_id:
-            _require_instance_for_volume(volume, users, context)
+            _require_instance_for_volume(volume, volume_users, context)
         question = f"Import into {volume.app or volume.id}?"
-        return ImportPlan(question=question, app=volume.app, volume=volume, instance=instance, previous=previous)
+        return ImportPlan(question=question, app=volume.app, volume=volume, instance=instance, previous=set_aside_path)
 
     def apply(self, plan: ImportPlan, context: ClusterWriter) -> Transferred:
         """Import the data while the volume's instance is stopped, and then wait until the instance is ready again."""
@@ -413,16 +417,16 @@ def _fetch_resident_definition(app: str, context: ClusterReader) -> Spec:
     )
 
 
-def _require_instance_for_volume(volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> None:
+def _require_instance_for_volume(volume: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> None:
     """Raise RefusedError if no instance would use the data that is imported into this volume.
 
     No instance would if the cluster's Marathon has created the volume, but none of its instances has the volume any
     more. The error is also raised if the master or Marathon does not answer, so that the volume might be an orphan.
     """
-    if users.orphans is None:
+    if volume_users.orphans is None:
         what = f"cannot tell whether an instance of {volume.app} will get this volume: the servers do not answer"
         raise RefusedError(what, where=volume.host, fix="mesosctl start-cluster; mesosctl doctor says what is wrong")
-    if users.obstacle or users.find_owner(volume):
+    if volume_users.obstacle or volume_users.find_owner(volume):
         return
 
     with context.apis() as apis:

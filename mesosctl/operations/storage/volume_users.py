@@ -63,8 +63,10 @@ class VolumeUsers:
         """Return the instance whose site has this volume, even if the volume is an orphan that the instance cannot
         use.
         """
-        sites = ((resident, resident.site) for resident in self.residents if resident.site)
-        return next((resident for resident, site in sites if volume.id in (own.id for own in site.volumes)), None)
+        for resident in self.residents:
+            if resident.site and any(own.id == volume.id for own in resident.site.volumes):
+                return resident
+        return None
 
     def lacks_volumes(self, resident: Resident) -> bool:
         """Return whether an instance has volumes, but no agent reports any of them, as when its host is down."""
@@ -126,8 +128,9 @@ class VolumeUsers:
 
         That includes an instance that is between two tasks, because it would be kept from starting.
         """
-        owner = self.find_owner(volume)
-        return not (owner.suspended and owner.stopped) if owner else self.is_in_use(volume)
+        if owner := self.find_owner(volume):
+            return not (owner.suspended and owner.stopped)
+        return self.is_in_use(volume)
 
     def is_in_use(self, volume: StoredVolume) -> bool:
         """Return whether a task may be using the volume.

@@ -148,7 +148,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             )
 
         if not same_disk:
-            owner, hosts = same_name[0].app or same_name[0].id, sorted({volume.host for volume in same_name})
+            owner = same_name[0].app or same_name[0].id
+            hosts = sorted({volume.host for volume in same_name})
             place = "on another disk" if entry.host in hosts else f"on {host_list(hosts, 60)}"
             raise RefusedError(
                 f"the data cannot leave {entry.disk} on {entry.host}, and {owner} has its volume {place}",
@@ -163,18 +164,18 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         owner = volume.app or volume.id
         lacks_consent = not volume.empty and not self.replace
         fate = f"will then go to the trash{volume.trash_caveat()}" if volume.trash_keeps() else TOO_FULL
-        consent = f"add --replace; its current data {fate}"
+        replace_advice = f"add --replace; its current data {fate}"
 
         if volume.used_by:
             stop = f"mesosctl app scale {owner} 0" if volume.app else "kill it"
-            also = f"\n  It is not empty, so also {consent}" if lacks_consent else ""
+            also = f"\n  It is not empty, so also {replace_advice}" if lacks_consent else ""
             raise RefusedError(
                 f"the volume of {owner} is in use by {', '.join(volume.used_by)}",
                 where=volume.host,
                 fix=f"stop it first: {stop}{also}",
             )
         if lacks_consent:
-            raise RefusedError(f"the volume of {owner} is not empty", where=volume.host, fix=consent)
+            raise RefusedError(f"the volume of {owner} is not empty", where=volume.host, fix=replace_advice)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
