@@ -104,6 +104,7 @@ class HttpServer:
                 f"{url} is not a valid address: {error}", fix="use http://HOST:PORT or https://HOST:PORT"
             ) from None
 
+        # The URL needs a known scheme and a host. It may have a path, but no query or fragment.
         if parts.scheme not in PORTS or not parts.hostname or parts.query or parts.fragment:
             raise UsageError(f"{url} is not a server's address", fix="use http://HOST:PORT or https://HOST:PORT")
         if "@" in parts.netloc:
@@ -225,6 +226,7 @@ class HttpServer:
 
         self._connection.request(method, target, data, {**self._authorization, **headers})
         answer = self._connection.getresponse()
+        # The Date header shows how far the server's clock differs from this machine's.
         server_time.record_date_header(self._host, answer.getheader("Date"))
         body = answer.read()
         if answer.will_close:
@@ -311,7 +313,8 @@ class HttpServer:
 
 def dial_directly(host: str, port: int) -> socket.socket:
     connection = socket.create_connection((host, port), CONNECT_SECONDS)
-    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # keystrokes must not wait for each other
+    # Send small writes at once, because some connections carry the keystrokes of an interactive session.
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     return connection
 
@@ -329,14 +332,17 @@ def _load_tls_context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
 
 
 def _read_certificate_expiries(connection: ssl.SSLSocket, *, has_own_authorities: bool) -> Iterator[Expiry]:
-    """Yield the expiry times of a server's verified certificate and, if we supplied the CAs, of the CA that signed
-    it.
+    """Yield the expiry time of a server's verified certificate.
+
+    `has_own_authorities` is true if the caller supplied the CAs, rather than using the system's. Then the expiry time
+    of the CA that signed the certificate is yielded too.
     """
     certificate: dict[str, Any] = connection.getpeercert() or {}
     since, until = (int(ssl.cert_time_to_seconds(certificate[key])) for key in ("notBefore", "notAfter"))
     if not has_own_authorities:
-        # Count a short-lived certificate as an ingress certificate, for which the warning comes later. Otherwise a
-        # proxy with an ACME certificate would get an expiry warning from the certificate's first day.
+        # A certificate of the kind HOST causes a warning from `NOTICE` (90 days) before its expiry. A proxy with a
+        # short-lived ACME certificate would therefore get the warning from the certificate's first day. So such a
+        # certificate counts as one of the cluster's load balancer (INGRESS), for which the warning comes later.
         is_short_lived = until - since <= NOTICE.total_seconds()
         yield Expiry(INGRESS if is_short_lived else HOST, until)
         return
