@@ -110,7 +110,9 @@ class HttpServer:
         if "@" in parts.netloc:
             raise UsageError("a login in the address would be visible to other users", fix="pass the login with --user")
 
-        self._host, self._port, self._prefix = parts.hostname, port or PORTS[parts.scheme], parts.path
+        self._host = parts.hostname
+        self._port = port or PORTS[parts.scheme]
+        self._prefix = parts.path
         self.has_login = login is not None
         self._authorization = {"Authorization": login.header} if login else {}
         self._tls = _load_tls_context(ca_file, authorities) if parts.scheme == "https" else None
@@ -239,7 +241,8 @@ class HttpServer:
             return self._open_socket()
         # Retrying is safe, because nothing has been sent yet.
         except ssl.SSLCertVerificationError:
-            renewed, self._renew = self._renew(), lambda: None
+            renewed = self._renew()
+            self._renew = lambda: None  # renew only once
             if not renewed:
                 raise
         self._tls, self._authorization = renewed._tls, renewed._authorization
@@ -292,9 +295,9 @@ class HttpServer:
                 "refused", "nothing is listening on this port", host=self.name, fix="is it running on that host?"
             )
 
-        if isinstance(error, ssl.SSLError | http.client.BadStatusLine) and not isinstance(
-            error, http.client.RemoteDisconnected
-        ):
+        # RemoteDisconnected is a subclass of BadStatusLine, but only means that the server closed the connection.
+        is_garbled = isinstance(error, ssl.SSLError | http.client.BadStatusLine)
+        if is_garbled and not isinstance(error, http.client.RemoteDisconnected):
             fix = "does the address need http:// or https://?"
             return TransportError(
                 "connection-lost", f"uses another protocol ({_describe_error(error)})", host=self.name, fix=fix
@@ -359,4 +362,6 @@ def _has_expired(error: Exception) -> bool:
 
 
 def _describe_error(error: Exception) -> str:
-    return (isinstance(error, OSError) and error.strerror) or str(error) or type(error).__name__
+    if isinstance(error, OSError) and error.strerror:
+        return error.strerror
+    return str(error) or type(error).__name__
