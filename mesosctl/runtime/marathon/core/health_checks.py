@@ -48,7 +48,8 @@ _FIRST_AFTER_SECONDS = 5.0
 _STRIKES_BEYOND_DOUBT = 2
 """After this many strikes, failed connections are blamed on the task, and it no longer serves as a last resort.
 
-One is not enough: the network may have recovered between a probe and the check of its host.
+One strike is not enough. The probe may have failed because of the network, which then recovered just before Marathon
+tested whether it can reach the host.
 """
 _MOST_CHARACTERS = 300
 """How much of an error message is kept."""
@@ -69,7 +70,10 @@ class _Watch:
         self.unconnected: set[int] = set()
         """Checks whose last probe got no connection."""
         self.strikes: dict[int, int] = {}
-        """For each failing check, its failures in a row that the network does not explain."""
+        """For each failing check, its failures in a row that the network does not explain.
+
+        The value -1 makes the next failure count for nothing.
+        """
         self.timers: dict[int, Timer] = {}
 
 
@@ -120,10 +124,10 @@ class HealthChecks:
         return True if results and None not in results else None
 
     def may_serve(self, instance: Instance, *, is_inherited: bool) -> bool:
-        """Return whether the instance passed its checks when they last reached it, so that clients may still use it.
+        """Return whether clients may still be sent to the instance as a last resort.
 
-        `is_inherited` means that an earlier leader launched the instance. That leader's results are lost, so the
-        instance gets the benefit of the doubt.
+        That is so if each check passed when its probe last reached the instance. `is_inherited` means that an earlier
+        leader launched the instance. That leader's results are lost, so the instance gets the benefit of the doubt.
         """
         if not instance.app.checked:
             return True
@@ -287,7 +291,9 @@ class HealthChecks:
         return has_never_passed and self._clock.monotonic() < watch.started + check.gracePeriodSeconds
 
     def _mark_heard(self, instance: Instance, watch: _Watch, number: int) -> None:
-        """Note a check's first answer, and wake the reconciler, which may be waiting for it."""
+        """Note a check's first answer, and report the app as changed, because an upgrade may be waiting for the
+        answer.
+        """
         if number in watch.unheard:
             watch.unheard.remove(number)
             self._changed(instance.app_id)
@@ -452,6 +458,7 @@ class ReadinessChecks:
             return
 
         check = instance.app.readinessChecks[probe.number]
+        # Unless the check asks to preserve the response, an empty result takes its place.
         preserved_response = result if check.preserveLastResponse else ProbeResult(connected=False)
         ready = result.status in check.httpStatusCodesForReady
         self._results[key] = ReadinessResult(

@@ -4,8 +4,8 @@ A history has two kinds of events. *Changes* concern the app's definition and it
 with the change itself. *Incidents* happen to instances, such as a crash or the loss of a host.
 
 Each app's history is a single value in Marathon's store. To limit the writes, incidents are stored at most every
-`WRITE_SECONDS`, and repetitions are counted instead of listed. So a crash loop of a thousand instances is one event,
-and costs one write per interval. Only the shutdown of a host is stored at once.
+`WRITE_INTERVAL_SECONDS`, and repetitions are counted instead of listed. So a crash loop of a thousand instances is one
+event, and costs one write per interval. The only incident that is stored at once is the shutdown of a host.
 """
 
 from __future__ import annotations
@@ -30,7 +30,10 @@ WRITE_SECONDS = 5.0
 _REPEAT_SECONDS = 3600.0
 """An incident that recurs after a longer pause than this is a new event, not a repetition."""
 _OUTAGE_SECONDS = 10.0
-"""Losses further apart than this are different outages: the master reports all tasks of a lost agent together."""
+"""Lost tasks that are further apart than this belong to different outages.
+
+The master reports all tasks of a lost agent together.
+"""
 _MAX_CHARACTERS = 400
 _replace = msgspec.structs.replace
 
@@ -69,7 +72,7 @@ class Histories:
         """Whether incidents were written recently, so that further ones must wait for the next periodic write."""
 
     def load(self, histories: Mapping[str, AppHistory]) -> None:
-        """Continue with the histories from the store, including those of apps that an earlier release removed."""
+        """Continue with the histories from the store, including those of apps that no longer exist."""
         self._apps = dict(histories)
         removed = [app_id for app_id in histories if not self._exists(app_id)]
         self._removed = dict.fromkeys(sorted(removed, key=lambda app_id: _get_last_change_time(histories[app_id])))
@@ -113,8 +116,8 @@ class Histories:
     ) -> None:
         """Add an incident of a launched instance to its app's history, and have the history stored.
 
-        If it repeats a recent incident that happened after the app's last change, the two are merged and counted. For a
-        pod, `task` is the container that it concerns.
+        If the incident repeats a recent one that happened after the app's last change, the two are merged and counted.
+        For a pod, `task` is the task of the container concerned. `by` is the user who caused the incident, if any.
         """
         place = next(
             (candidate for candidate in list_task_places(instance) if task is None or candidate.task_id == task.id),
@@ -144,7 +147,8 @@ class Histories:
             self._save_soon(instance.app_id)
 
     def note_lost_volumes(self, instance: Instance) -> None:
-        """Record that an instance's volumes were given up, so that its successor starts with empty ones."""
+        """Record that an instance's volumes were given up, which means that its successor starts with empty ones."""
+        # `site` is the instance's confirmed reservation, with its agent.
         if instance.site and instance.goal is not Goal.DECOMMISSIONED:
             message = f"its volume on {instance.site.agent.host} was given up"
             self._add_volume_event(instance, EventKind.VOLUME_LOST, message)
@@ -155,7 +159,9 @@ class Histories:
         self._add_volume_event(instance, EventKind.VOLUME_FILLED, f"its volume{place} was filled with saved data")
 
     def last_volume_loss(self, app_id: str) -> HistoryEvent | None:
-        """Return the last loss of an app's volumes, unless the app has since been filled or created again."""
+        """Return the last loss of an app's volumes, unless they have since been refilled or the app was created
+        anew.
+        """
         for event in reversed(self.get_history(app_id).changes):
             if event.kind == EventKind.VOLUME_LOST:
                 return event
@@ -166,7 +172,7 @@ class Histories:
     def _add_volume_event(self, instance: Instance, kind: EventKind, message: str) -> None:
         """Add an event about the instance's volumes, and store it at once.
 
-        It is kept among the changes, so that the crashes which an empty volume may cause cannot push it out.
+        The event is kept among the changes, so that the crashes which an empty volume may cause cannot push it out.
         """
         event = HistoryEvent(self._clock.now(), kind.value, message, None, instance.app.version)
         self._effects.persist(self.add([(instance.app_id, event)]), lambda: None)
@@ -174,7 +180,7 @@ class Histories:
     def record_ended_tasks(self, instance: Instance) -> None:
         """Remember where the instance's tasks ran, so that their logs can be found.
 
-        This is stored with the next event.
+        This causes no write of its own. It is stored along with the app's next event.
         """
         if instance.task and (history := self._apps.get(instance.app_id)):
             places = list_task_places(instance)
@@ -188,7 +194,7 @@ class Histories:
             self._save_periodically()
 
     def _save_periodically(self) -> None:
-        """Store the unsaved histories, and repeat that every `WRITE_SECONDS` until there is nothing to store."""
+        """Store the unsaved histories, and repeat that every `WRITE_INTERVAL_SECONDS` until none is left."""
         self._is_pausing = bool(self._unsaved)
         if self._unsaved:
             self._store(sorted(self._unsaved))

@@ -21,7 +21,7 @@ from mesosctl.shared.marathon_model import RunSpec, config_version, parse_versio
 
 _MAX_FIELDS = 20
 _MAX_EXPLAINED = 100
-"""For how many apps of a cancelled deployment the reason is looked up."""
+"""For how many apps of a cancelled deployment the current problem is looked up and added to the event."""
 _MAX_CHARACTERS = 100
 _VERSIONS = ("version", "versionInfo")
 _IMAGES = ("container.docker.image", ".image.id")
@@ -39,8 +39,7 @@ def make_start_events(
 ) -> Iterator[tuple[str, HistoryEvent]]:
     """Yield an event for each app that the deployment creates, removes, changes, restarts, scales or rolls back.
 
-    `before` and `after` hold the definitions by app id. `returned` has the ids of the apps that are rolled back, and
-    `by` is the user who made the change.
+    `before` and `after` hold the definitions by app id. `by` is the user who made the change.
     """
     for app_id in deployment.affected:
         old, new = before.get(app_id), after.get(app_id)
@@ -62,6 +61,7 @@ def make_start_events(
             kind = EventKind.ROLLED_BACK if app_id in returned else EventKind.CHANGED
             listed = ", ".join(f"{name}{values}" for name, values in fields.items())
             message = f"{kind.replace('-', ' ')} {listed}"
+        # The configuration is the same, but has a new version, which is how a restart is requested.
         elif config_version(old) != config_version(new):
             kind, message = EventKind.RESTARTED, "restarted"
         else:
@@ -89,8 +89,8 @@ def make_cancel_events(
 ) -> Iterator[tuple[str, HistoryEvent]]:
     """Yield an event for each app of a cancelled deployment.
 
-    `trouble` returns the current problem of an app. It is added to the message, because it is usually the reason why
-    the deployment was given up.
+    `describe_problem` returns the current problem of an app. The problem is added to the message, because it is usually
+    the reason why the deployment was cancelled.
     """
     for number, app_id in enumerate(deployment.affected):
         reason = trouble(app_id) if number < _MAX_EXPLAINED else ""

@@ -5,8 +5,8 @@ fault. So after such a failure, `health_checks.py` has Marathon connect to the p
 that succeeds, the host is *in sight* and the task is to blame. Otherwise the host is *out of sight*.
 
 A firewall may block the agent's port permanently, and that must not keep Marathon from killing tasks that hang. So the
-port is also tried when a task on the host answers. If it fails twice in a row at such a time, the port is considered
-firewalled and is no longer used as evidence.
+port is also tried when a task on the host answers, which proves that the network works. If the port fails twice in a
+row at such a time, it is considered firewalled and is no longer used as evidence.
 """
 
 from __future__ import annotations
@@ -82,6 +82,7 @@ class HostSight:
 
     def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Record the result of a connection to an agent's port, and pass it to the waiting callbacks."""
+        # A probe of a host has the agent's id in place of a task's.
         agent_id = probe.task_id
         if result.connected:
             self._open.add(agent_id)

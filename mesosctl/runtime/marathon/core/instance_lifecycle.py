@@ -18,6 +18,14 @@ An instance's *goal* determines what happens when its task has ended:
     Stopped           it becomes Reserved: it keeps its volumes, and waits for `run_again`
     Decommissioned    it is removed, and its reservation is released
 
+Other words used here:
+
+    reservation    the resources and persistent volumes that are reserved for an instance on one agent
+    spare          a second reservation on another agent, to which the instance's volumes are being moved
+    hold           keeps an instance stopped while a client reads or fills its volumes
+    ingress, VIP   the cluster's load balancer, and a virtual IP address; both send clients to tasks
+    quiet          `put(…, quiet=True)` stores an instance without publishing an event
+
 Invariants:
 
 - An instance has one incarnation at a time, and each has its own task ids. So a late status of an earlier task cannot
@@ -155,6 +163,7 @@ class InstanceLifecycle:
     def resume(self, instance: Instance) -> None:
         """Take over an instance from the store as the new leader: resume its kill, or restart its health checks."""
         self._crashes.resume(instance)
+        # An instance from an earlier release may lack its host name, which is then taken from its running container.
         if (with_hostname := with_running_hostname(instance)) is not instance:
             instance = with_hostname
             self._instances.put(instance, quiet=True)
@@ -315,7 +324,8 @@ class InstanceLifecycle:
             # down may have been running, and filling its volume, ever since.
             waited = min(self._instances.age(instance.task), seconds_in_sight(instance))
             if instance.condition is Condition.PROVISIONED and waited > self._options.confirm_timeout:
-                # The accept may have been lost. If the task starts after all, it is unknown by then, and is killed.
+                # The call that accepted the offer may have been lost. If the task starts after all, it belongs to no
+                # instance by then, and is killed.
                 self._handle_tasks_ended(instance, Condition.DROPPED, lambda: None)
             elif instance.condition in _NOT_RUNNING_YET and waited > self._options.launch_timeout:
                 # This task exists and holds resources, so the instance waits for its end before it gets another.
@@ -329,7 +339,8 @@ class InstanceLifecycle:
         """Store the new condition of an instance that still has a task, then call `then`.
 
         An instance that has become unreachable gets the timers of its `unreachableStrategy`, or is given up if it was
-        being stopped. For a reachable one, these timers are cancelled, and its health checks start once it runs.
+        being stopped. If the instance is reachable, these timers are cancelled, and its health checks start once it
+        runs.
         """
         now = self._clock.now()
         if instance.condition is Condition.UNREACHABLE_INACTIVE and condition is Condition.UNREACHABLE:
@@ -352,14 +363,15 @@ class InstanceLifecycle:
 
             self._instances.put(changed, then, quiet=is_same_condition)
             self._unreachable.start_timers(changed)
-            # If its host returns as a new agent, the only sign of that is an offer of its volumes.
+            # If the instance's host returns as a new agent, the only sign of that is an offer of the instance's
+            # volumes.
             if changed.reservation and not is_same_condition:
                 self._launcher.look_for_reservation()
             return
 
         self._unreachable.cancel_timers(instance.id)
-        # The task was launched on the reservation, which proves that it exists. From now on the instance is bound to
-        # it.
+        # The task was launched on the reservation, which proves that the reservation exists. From now on the instance
+        # is bound to that reservation.
         if changed.reservation and not changed.reservation.confirmed:
             changed = _replace(changed, reservation=_replace(changed.reservation, confirmed=True))
         self._instances.put(changed, then, quiet=is_same_condition)
@@ -403,6 +415,7 @@ class InstanceLifecycle:
             move=_update_move_after_task(instance),
         )
         self._instances.put(next_incarnation, then)
+        # An instance that is moving or held may need volumes to be reserved without launching a task.
         if next_incarnation.needs_site:
             self._launcher.look_for_site()
         if instance.goal is Goal.RUNNING:
@@ -431,7 +444,10 @@ class InstanceLifecycle:
             self._history.record_incident(instance, kind, f"instance on {instance.agent.host} {what}{reason}")
 
     def _handle_partly_ended_pod(self, instance: Instance) -> None:
-        """Handle a pod of which only some containers have ended: kill the others, unless those finished normally."""
+        """Handle a pod of which only some containers have ended.
+
+        The remaining containers are killed, unless all the ended ones have finished normally.
+        """
         ended = [task for task in instance.tasks if task.condition.terminal]
         for task in ended:
             self.kills.on_task_ended(task.id)
@@ -479,7 +495,7 @@ class InstanceLifecycle:
     def _remove(self, instance: Instance, condition: Condition, then: Callable[[], None] = lambda: None) -> None:
         """Remove the instance and release its reservations, then call `then` once that is stored.
 
-        If it is unreachable, its task is recorded as one that may still be running.
+        If the instance is unreachable, its task is recorded as one that may still be running.
         """
         self._forget(instance)
         self._crashes.forget(instance)
@@ -527,7 +543,7 @@ class InstanceLifecycle:
 INGRESS_NOTICE_SECONDS = 2.0
 """How long before its kill a task leaves the ingress, so that no request is in flight when the signal arrives."""
 _INGRESS_MEMORY_SECONDS = 300.0
-"""For how long after its last request a controller of the ingress or of the DNS names is assumed to exist."""
+"""For how long after its last request the ingress, or the service for DNS names and VIPs, is assumed to exist."""
 
 
 class KillQueue:
@@ -559,10 +575,11 @@ class KillQueue:
         self._repeated: set[str] = set()
         self._leaving: dict[str, Timer] = {}
         self._ingress_seen: float | None = None
+        """When the ingress last sent a request. `_names_seen` is the same for the service for DNS names and VIPs."""
         self._names_seen: float | None = None
 
     def note_names(self) -> None:
-        """Note that a controller of DNS names and VIPs follows this Marathon."""
+        """Note that the service for DNS names and VIPs has sent a request, and therefore exists."""
         self._names_seen = self._clock.monotonic()
 
     @property
@@ -570,7 +587,7 @@ class KillQueue:
         return self._names_seen is not None and self._clock.monotonic() - self._names_seen < _INGRESS_MEMORY_SECONDS
 
     def note_ingress(self) -> None:
-        """Note that an ingress controller follows this Marathon."""
+        """Note that the ingress has sent a request, and therefore exists."""
         self._ingress_seen = self._clock.monotonic()
 
     @property
@@ -660,9 +677,10 @@ RETURN_SECONDS = 90.0
 
 
 class UnreachableTimers:
-    """Applies `unreachableStrategy`: times when an unreachable instance is replaced, and when it is removed.
+    """Applies `unreachableStrategy`, by running the timers after which an unreachable instance is replaced and removed.
 
-    At these times, `deactivate` and `expunge` are called with the instance's id, each followed by `reconcile_soon`.
+    When the timers expire, `deactivate` and `expunge` are called with the instance's id, each followed by
+    `reconcile_soon`.
 
     No timer runs while Marathon has no master: no replacement could start, and the agent's return would go unnoticed.
     """
@@ -739,9 +757,9 @@ def _compute_time_left(allowed: float, gone: float, connected: float) -> float:
     unnoticed = gone - connected
     if unnoticed <= allowed:
         return allowed - gone
-    # The time ran out before Marathon connected, so it may have been the master that was cut off, from both Marathon
-    # and the agent. In that case the agent returns at its next attempt. The pause between its attempts has grown with
-    # its absence, so wait that long.
+    # The time ran out before Marathon connected. So it may have been the master that was cut off, from both Marathon
+    # and the agent. In that case the agent returns at its next attempt to register. The pause between its attempts has
+    # grown with its absence, so wait as long as it was absent, up to `RETURN_SECONDS`.
     return min(unnoticed, RETURN_SECONDS) - connected
 
 
@@ -756,8 +774,8 @@ def _combine_task_conditions(instance: Instance) -> Condition:
 def _with_last_known_details(status: TaskStatus, task: InstanceTask) -> TaskStatus:
     """Complete a status about the loss or the return of a task with its last known addresses and health.
 
-    The master writes these statuses itself, without the details. Routing needs them to keep sending clients to the
-    task.
+    The master writes these statuses itself, without the details. The ingress and the VIPs need the details to keep
+    sending clients to the task.
     """
     last = task.status
     condition = condition_of(status)
@@ -773,21 +791,23 @@ def _with_status(instance: Instance, task_id: str, condition: Condition, status:
     for task in instance.tasks:
         if task.id == task_id:
             if instance.reservation and status.data is None and task.status:
-                # Keep the previous `data`, which the updates that the master writes itself lack.
+                # `data` is Docker's description of the container. The master's own updates lack it, so the old one is
+                # kept.
                 status = _replace(status, data=task.status.data)
             since = task.since if condition is task.condition else now
             task = _replace(task, status=status, condition=condition, since=since)
             if condition is Condition.RUNNING and task.started_at is None:
                 task = _replace(task, started_at=status.timestamp or now)
         tasks.append(task)
+    # The first task is kept in `task`, and those of a pod's further containers in `others`.
     return _replace(instance, task=tasks[0], others=tuple(tasks[1:]))
 
 
 def _with_volume_states(instance: Instance, status: TaskStatus) -> Instance:
     """Return the instance with the states of its volumes updated from a task's status.
 
-    A running task marks all volumes as used. A failed launch marks a newly added volume as unusable if the message
-    mentions it.
+    A running task marks all volumes as used. A failed launch marks a newly added volume as unusable if the status
+    message mentions that volume.
     """
     if instance.reservation is None:
         return instance
@@ -807,8 +827,9 @@ def _with_volume_states(instance: Instance, status: TaskStatus) -> Instance:
 def _update_move_after_task(instance: Instance) -> Relocation | None:
     """Return the instance's move to another agent, updated for the end of its tasks.
 
-    If the first tasks on the copied volumes never started, they wrote nothing, so the instance can still return to its
-    original volumes.
+    `switched_at` is the first incarnation that may have written to the copied volumes. If that incarnation's tasks
+    never started, they wrote nothing. `switched_at` then advances, so the instance can still return to its original
+    volumes.
     """
     move = instance.move
     if move and move.switched_at == instance.incarnation and all(map(_never_started, instance.tasks)):
