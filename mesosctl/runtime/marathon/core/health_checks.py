@@ -59,10 +59,10 @@ _replace = msgspec.structs.replace
 class _Watch:
     """The state of one task's health checks. Each check is identified by its index in the app's `healthChecks`."""
 
-    def __init__(self, checks: int, started: float) -> None:
+    def __init__(self, check_count: int, started: float) -> None:
         self.started = started
         """When the task started, on the monotonic clock."""
-        self.results: list[HealthResult | None] = [None] * checks
+        self.results: list[HealthResult | None] = [None] * check_count
         self.excused: dict[int, HealthResult] = {}
         """The last failure of checks in their grace period. Clients see it, but it decides nothing."""
         self.unheard: set[int] = set()
@@ -129,7 +129,8 @@ class HealthChecks:
         That is so if each check passed when its probe last reached the instance. `is_inherited` means that an earlier
         leader launched the instance. That leader's results are lost, so the instance gets the benefit of the doubt.
         """
-        if not instance.app.checked:
+        has_health_checks = instance.app.checked
+        if not has_health_checks:
             return True
         if isinstance(instance.app, Pod):
             return bool(_compute_pod_health(instance))
@@ -142,10 +143,14 @@ class HealthChecks:
         for number, result in enumerate(watch.results):
             if result and result.alive:
                 continue
+
             has_passed = result is not None and result.last_success is not None
+            if not has_passed and not is_inherited:
+                return False
+
             has_failed = result is not None or number in watch.excused
-            is_in_doubt = number in watch.unconnected and watch.strikes.get(number, 0) < _STRIKES_BEYOND_DOUBT
-            if not (has_passed or is_inherited) or (has_failed and not is_in_doubt):
+            may_be_network = number in watch.unconnected and watch.strikes.get(number, 0) < _STRIKES_BEYOND_DOUBT
+            if has_failed and not may_be_network:
                 return False
         return True
 
@@ -155,7 +160,8 @@ class HealthChecks:
         causes += [task.status.message for task in instance.tasks if task.status and _is_failed_check(task.status)]
         if watch := self._watched.get(instance.task_id):
             causes += [result.last_failure_cause for result in watch.excused.values()]
-        return " ".join(next(filter(None, causes), "")[:_MOST_CHARACTERS].split())
+        first_cause = next(filter(None, causes), "")
+        return " ".join(first_cause[:_MOST_CHARACTERS].split())
 
     def heard(self, instance: Instance) -> bool:
         """Return whether all checks that Marathon runs on the instance have been answered at least once."""
@@ -176,9 +182,8 @@ class HealthChecks:
         for number, check in enumerate(instance.app.healthChecks):
             if not is_run_by_agent(check):
                 watch.unheard.add(number)
-                first_delay = min(
-                    check.intervalSeconds, _FIRST_AFTER_SECONDS
-                )  # delaySeconds is for agents, as in Marathon
+                # As in the original Marathon, `delaySeconds` applies only to the checks that agents run.
+                first_delay = min(check.intervalSeconds, _FIRST_AFTER_SECONDS)
                 self._schedule_probe(watch, instance.task_id, number, max(0.0, first_delay - age))
 
     def record_agent_result(self, instance: Instance, status: TaskStatus) -> None:
@@ -191,9 +196,9 @@ class HealthChecks:
 
     def forget(self, task_id: str) -> None:
         """Stop the checks of a task that has ended, and drop their results."""
-        watch = self._watched.pop(task_id, None)
-        for timer in watch.timers.values() if watch else ():
-            timer.cancel()
+        if watch := self._watched.pop(task_id, None):
+            for timer in watch.timers.values():
+                timer.cancel()
 
     def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Process the result of a health probe, and schedule the next probe.
@@ -236,8 +241,9 @@ class HealthChecks:
         self._publish(events.failed_health_check(instance, check))
         judge = partial(self._judge_failure, probe, watch.results[probe.number])
         if result.connected:
-            judge(True)
+            judge(is_host_in_sight=True)
         else:
+            # Test whether the host can be reached at all. `judge` is called with the answer.
             self._sight.check(instance, judge)
 
     def _measure_run_time(self, instance: Instance) -> float:
@@ -247,9 +253,13 @@ class HealthChecks:
         launch.
         """
         assert instance.task is not None
-        launched = self._instances.age(instance.task)
-        started = instance.task.started_at
-        return launched if started is None else min(launched, max(0.0, self._clock.now() - started))
+        seconds_since_launch = self._instances.age(instance.task)
+        started_at = instance.task.started_at
+        return (
+            seconds_since_launch
+            if started_at is None
+            else min(seconds_since_launch, max(0.0, self._clock.now() - started_at))
+        )
 
     def _schedule_probe(self, watch: _Watch, task_id: str, number: int, seconds: float) -> None:
         watch.timers[number] = self._clock.after(seconds, lambda: self._send_probe(task_id, number))
@@ -271,13 +281,14 @@ class HealthChecks:
             self._schedule_probe(watch, task_id, number, max(1, check.intervalSeconds))
             return
 
+        host, port = target
         probe = Probe(
             purpose=Purpose.HEALTH,
             task_id=task_id,
             number=number,
             protocol=check.protocol,
-            host=target[0],
-            port=target[1],
+            host=host,
+            port=port,
             path=check.path or "/",
             timeout=float(check.timeoutSeconds),
             host_name=check.host,
@@ -334,15 +345,21 @@ class HealthChecks:
         `failure` is the check's result as it was recorded for this probe. `is_host_in_sight` tells whether Marathon
         could reach the task's host.
         """
-        instance, watch = self._instances.find_by_task(probe.task_id), self._watched.get(probe.task_id)
-        latest = watch.results[probe.number] if watch else None
-        if instance is None or watch is None or latest is None or latest.alive:
+        instance = self._instances.find_by_task(probe.task_id)
+        watch = self._watched.get(probe.task_id)
+        # While the host was being tested, the task may have ended, or passed a later probe.
+        if instance is None or watch is None:
             return
+        latest = watch.results[probe.number]
+        if latest is None or latest.alive:
+            return
+
         if not is_host_in_sight:
             # The next failure does not count either: its probe may have been sent before the network recovered.
             watch.strikes[probe.number] = -1
             return
-        if latest is not failure or instance.condition.unreachable:
+        is_superseded = latest is not failure
+        if is_superseded or instance.condition.unreachable:
             return
 
         strikes = watch.strikes[probe.number] = watch.strikes.get(probe.number, 0) + 1
@@ -385,8 +402,10 @@ def _get_container_health(task: InstanceTask) -> bool | None:
 
 def _has_probe_passed(check: AppHealthCheck, result: ProbeResult) -> bool | None:
     """Return whether a probe has passed, or None if its answer is to be ignored."""
-    if check.protocol == "TCP" or not result.connected or result.status is None:
-        return result.connected and check.protocol == "TCP"
+    if check.protocol == "TCP":
+        return result.connected
+    if not result.connected or result.status is None:
+        return False
     if check.ignoreHttp1xx and 100 <= result.status < 200:
         return None
     return 200 <= result.status < 400
@@ -482,24 +501,26 @@ class ReadinessChecks:
 
         `key` is the task's id and the index of the check.
         """
-        instance = self._instances.find_by_task(key[0])
+        task_id, number = key
+        instance = self._instances.find_by_task(task_id)
         if instance is None:
             return
 
-        check = instance.app.readinessChecks[key[1]]
+        check = instance.app.readinessChecks[number]
         index = next((n for n, port in enumerate(instance.app.ports) if port.name == check.portName), None)
         target = _find_port_address(instance, index) if index is not None else None
         if target is None or instance.condition is not Condition.RUNNING:
             self._timers[key] = self._clock.after(check.intervalSeconds, lambda: self._send_probe(key))
             return
 
+        host, port_number = target
         probe = Probe(
             purpose=Purpose.READINESS,
-            task_id=key[0],
-            number=key[1],
+            task_id=task_id,
+            number=number,
             protocol=check.protocol,
-            host=target[0],
-            port=target[1],
+            host=host,
+            port=port_number,
             path=check.path,
             timeout=float(check.timeoutSeconds),
             host_name=check.host,

@@ -97,7 +97,8 @@ class Histories:
             if not self._exists(app_id):
                 self._removed[app_id] = None
 
-        for oldest in list(self._removed)[:-MAX_REMOVED_APPS]:
+        surplus_ids = list(self._removed)[:-MAX_REMOVED_APPS]  # all but the most recently removed
+        for oldest in surplus_ids:
             del self._removed[oldest], self._apps[oldest]
             changed[oldest] = None
 
@@ -128,12 +129,13 @@ class Histories:
 
         history, now = self.get_history(instance.app_id), self._clock.now()
         event = HistoryEvent(now, kind.value, message, by, instance.app.version, task=place, exit_status=exit_status)
-        event, incidents = _shorten_message(event), list(history.incidents)
+        event = _shorten_message(event)
 
+        incidents = list(history.incidents)
         earliest = max(now - _REPEAT_SECONDS, _get_last_change_time(history))
-        if repeated_event := next(
-            (earlier for earlier in incidents if earlier.at >= earliest and _is_repetition(event, earlier)), None
-        ):
+        recent_incidents = (earlier for earlier in incidents if earlier.at >= earliest)
+        repeated_event = next((earlier for earlier in recent_incidents if _is_repetition(event, earlier)), None)
+        if repeated_event:
             incidents.remove(repeated_event)
             event = _replace(
                 event, count=repeated_event.count + 1, first_at=repeated_event.first_at or repeated_event.at
@@ -155,8 +157,8 @@ class Histories:
 
     def note_filled_volumes(self, instance: Instance) -> None:
         """Record that a client has put saved data into an instance's volumes."""
-        place = f" on {instance.agent.host}" if instance.agent else ""
-        self._add_volume_event(instance, EventKind.VOLUME_FILLED, f"its volume{place} was filled with saved data")
+        on_host = f" on {instance.agent.host}" if instance.agent else ""
+        self._add_volume_event(instance, EventKind.VOLUME_FILLED, f"its volume{on_host} was filled with saved data")
 
     def last_volume_loss(self, app_id: str) -> HistoryEvent | None:
         """Return the last loss of an app's volumes, unless they have since been refilled or the app was created
@@ -184,7 +186,9 @@ class Histories:
         """
         if instance.task and (history := self._apps.get(instance.app_id)):
             places = list_task_places(instance)
-            ended = (*history.ended, *places)[-max(MAX_ENDED_TASKS, len(places)) :]
+            # All containers of a pod are kept, even if they are more than the limit.
+            kept_count = max(MAX_ENDED_TASKS, len(places))
+            ended = (*history.ended, *places)[-kept_count:]
             self._apps[instance.app_id] = _replace(history, ended=ended)
 
     def _save_soon(self, app_id: str) -> None:

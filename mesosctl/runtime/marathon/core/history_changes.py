@@ -33,7 +33,7 @@ def make_start_events(
     deployment: Deployment,
     before: Mapping[str, RunSpec],
     after: Mapping[str, RunSpec],
-    returned: Collection[str],
+    rolled_back_ids: Collection[str],
     now: float,
     by: str | None,
 ) -> Iterator[tuple[str, HistoryEvent]]:
@@ -49,16 +49,12 @@ def make_start_events(
         elif old is None:
             instances = "1 instance" if new.instances == 1 else f"{new.instances} instances"
             kind, message = EventKind.CREATED, "created" if _is_parked(new) else f"created with {instances}"
-        elif (
-            _is_parked(old)
-            and not _is_parked(new)
-            and same_config(msgspec.structs.replace(old, labels=new.labels), new)
-        ):
-            # The app is no longer parked. The change of its labels is not reported as a change of its definition.
+        elif _is_unparked(old, new):
+            # Removing the label that parked the app is not reported as a change of its definition.
             kind, message = EventKind.SCALED, f"scaled from {old.instances} to {new.instances}"
-        elif app_id in returned or not same_config(old, new):
+        elif app_id in rolled_back_ids or not same_config(old, new):
             fields = dict(_find_differences("", msgspec.to_builtins(old), msgspec.to_builtins(new)))
-            kind = EventKind.ROLLED_BACK if app_id in returned else EventKind.CHANGED
+            kind = EventKind.ROLLED_BACK if app_id in rolled_back_ids else EventKind.CHANGED
             listed = ", ".join(f"{name}{values}" for name, values in fields.items())
             message = f"{kind.replace('-', ' ')} {listed}"
         # The configuration is the same, but has a new version, which is how a restart is requested.
@@ -70,11 +66,18 @@ def make_start_events(
 
 
 def _is_parked(spec: RunSpec) -> bool:
-    """Return whether `app apply` holds the app at zero instances.
+    """Return whether the app is parked: `mesosctl app apply` has marked it with a label, and keeps it at 0 instances.
 
     That command creates every app with volumes in this state, to keep the volumes safe.
     """
     return "MESOSCTL_SUSPENDED_BY" in spec.labels
+
+
+def _is_unparked(old: RunSpec, new: RunSpec) -> bool:
+    """Return whether a parked app is started, and nothing but its labels and its number of instances changes."""
+    if not _is_parked(old) or _is_parked(new):
+        return False
+    return same_config(msgspec.structs.replace(old, labels=new.labels), new)
 
 
 def make_finish_events(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryEvent]]:
@@ -85,7 +88,7 @@ def make_finish_events(deployment: Deployment, now: float) -> Iterator[tuple[str
 
 
 def make_cancel_events(
-    deployment: Deployment, message: str, now: float, by: str | None, trouble: Callable[[str], str]
+    deployment: Deployment, message: str, now: float, by: str | None, describe_problem: Callable[[str], str]
 ) -> Iterator[tuple[str, HistoryEvent]]:
     """Yield an event for each app of a cancelled deployment.
 
@@ -93,7 +96,7 @@ def make_cancel_events(
     the reason why the deployment was cancelled.
     """
     for number, app_id in enumerate(deployment.affected):
-        reason = trouble(app_id) if number < _MAX_EXPLAINED else ""
+        reason = describe_problem(app_id) if number < _MAX_EXPLAINED else ""
         text = f"{message}: {reason}" if reason else message
         yield app_id, _make_event(deployment, EventKind.CANCELLED, text, now, by=by)
 

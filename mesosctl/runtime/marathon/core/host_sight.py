@@ -77,7 +77,12 @@ class HostSight:
         If the agent's port is unknown or firewalled, there is no way to tell, and the host is assumed to be in sight.
         """
         assert instance.agent
-        if instance.agent.id in self._closed_at or not self._connect(instance, then):
+        if instance.agent.id in self._closed_at:
+            then(True)
+            return
+
+        is_port_known = self._connect(instance, then)
+        if not is_port_known:
             then(True)
 
     def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:

@@ -214,8 +214,10 @@ class InstanceLifecycle:
         if last_status is None or last_status.state is not status.state:
             self._announce_state(instance, status)
             self._note_forced_end(instance, task, status)
-        instance = with_running_hostname(_with_status(instance, task_id, condition, status, self._clock.now()))
-        instance = self._sight.record_port(_with_volume_states(instance, status))
+        instance = _with_status(instance, task_id, condition, status, self._clock.now())
+        instance = with_running_hostname(instance)
+        instance = _with_volume_states(instance, status)
+        instance = self._sight.record_port(instance)
         condition = _combine_task_conditions(instance)
 
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
@@ -349,36 +351,36 @@ class InstanceLifecycle:
             return
 
         is_same_condition = condition is instance.condition
-        changed = _replace(instance, condition=condition, since=instance.since if is_same_condition else now)
+        updated = _replace(instance, condition=condition, since=instance.since if is_same_condition else now)
         if condition is Condition.UNREACHABLE:
-            if not is_same_condition and changed.agent and changed.goal is Goal.RUNNING:
+            if not is_same_condition and updated.agent and updated.goal is Goal.RUNNING:
                 # Mesos' own message, "health check timed out", is about its pings. People would blame the app's checks.
-                message = f"instance on {changed.agent.host} became unreachable: the master lost contact with its agent"
-                self._history.record_incident(changed, EventKind.LOST, message)
+                message = f"instance on {updated.agent.host} became unreachable: the master lost contact with its agent"
+                self._history.record_incident(updated, EventKind.LOST, message)
 
             # The task was to be stopped anyway, and its kill can no longer be confirmed.
-            if changed.goal is not Goal.RUNNING or any(self.kills.pending(task.id) for task in changed.tasks):
-                self._give_up(changed, condition, then)
+            if updated.goal is not Goal.RUNNING or any(self.kills.pending(task.id) for task in updated.tasks):
+                self._give_up(updated, condition, then)
                 return
 
-            self._instances.put(changed, then, quiet=is_same_condition)
-            self._unreachable.start_timers(changed)
+            self._instances.put(updated, then, quiet=is_same_condition)
+            self._unreachable.start_timers(updated)
             # If the instance's host returns as a new agent, the only sign of that is an offer of the instance's
             # volumes.
-            if changed.reservation and not is_same_condition:
+            if updated.reservation and not is_same_condition:
                 self._launcher.look_for_reservation()
             return
 
         self._unreachable.cancel_timers(instance.id)
         # The task was launched on the reservation, which proves that the reservation exists. From now on the instance
         # is bound to that reservation.
-        if changed.reservation and not changed.reservation.confirmed:
-            changed = _replace(changed, reservation=_replace(changed.reservation, confirmed=True))
-        self._instances.put(changed, then, quiet=is_same_condition)
+        if updated.reservation and not updated.reservation.confirmed:
+            updated = _replace(updated, reservation=_replace(updated.reservation, confirmed=True))
+        self._instances.put(updated, then, quiet=is_same_condition)
 
         if condition is Condition.RUNNING:
-            self._health.watch(changed)
-        self._health.record_agent_result(changed, status)
+            self._health.watch(updated)
+        self._health.record_agent_result(updated, status)
 
     def _handle_tasks_ended(self, instance: Instance, condition: Condition, then: Callable[[], None]) -> None:
         """Handle the end of all the instance's tasks: prepare its next incarnation, or remove it.
@@ -387,7 +389,8 @@ class InstanceLifecycle:
         """
         # An unconfirmed reservation may never have been made, and the instance would wait forever for its offer.
         kept_reservation = instance.reservation if instance.reservation and instance.reservation.confirmed else None
-        stays = instance.goal is Goal.RUNNING or (instance.goal is Goal.STOPPED and (kept_reservation or instance.hold))
+        is_suspended = instance.goal is Goal.STOPPED and (kept_reservation or instance.hold)
+        stays = instance.goal is Goal.RUNNING or is_suspended
         # An inactive instance has already been replaced. Another task for it would be one too many.
         if not stays or instance.condition is Condition.UNREACHABLE_INACTIVE:
             self._remove(instance, condition, then)
@@ -607,9 +610,13 @@ class KillQueue:
 
     def _is_served(self, instance: Instance) -> bool:
         """Return whether the ingress or a VIP may be sending requests to the instance."""
-        if self.has_names and instance.condition is Condition.RUNNING and vip_labels(instance.app)[0]:
-            return True
-        if not self.has_ingress or instance.condition is not Condition.RUNNING or isinstance(instance.app, Pod):
+        if instance.condition is not Condition.RUNNING:
+            return False
+        if self.has_names:
+            vips, _ = vip_labels(instance.app)
+            if vips:
+                return True
+        if not self.has_ingress or isinstance(instance.app, Pod):
             return False
         return bool(compute_exposure(instance.app).routes)
 
@@ -631,7 +638,8 @@ class KillQueue:
         if timer := self._leaving.pop(task_id, None):
             timer.cancel()
         if sent := self._sent.pop(task_id, None):
-            sent[1].cancel()
+            _, repeat_timer = sent
+            repeat_timer.cancel()
             self._send_waiting_kills()
 
     def resend(self) -> None:
@@ -754,13 +762,13 @@ def _compute_time_left(allowed: float, gone: float, connected: float) -> float:
     The strategy grants the agent `allowed` seconds. It has been unreachable for `gone` seconds, and Marathon has been
     connected to the master for `connected` seconds.
     """
-    unnoticed = gone - connected
-    if unnoticed <= allowed:
+    gone_before_connecting = gone - connected
+    if gone_before_connecting <= allowed:
         return allowed - gone
     # The time ran out before Marathon connected. So it may have been the master that was cut off, from both Marathon
     # and the agent. In that case the agent returns at its next attempt to register. The pause between its attempts has
     # grown with its absence, so wait as long as it was absent, up to `RETURN_SECONDS`.
-    return min(unnoticed, RETURN_SECONDS) - connected
+    return min(gone_before_connecting, RETURN_SECONDS) - connected
 
 
 # Task statuses.
@@ -779,7 +787,8 @@ def _with_last_known_details(status: TaskStatus, task: InstanceTask) -> TaskStat
     """
     last = task.status
     condition = condition_of(status)
-    if last is None or condition.terminal or not (condition.unreachable or task.condition.unreachable):
+    is_loss_or_return = condition.unreachable or task.condition.unreachable
+    if last is None or condition.terminal or not is_loss_or_return:
         return status
     healthy = last.healthy if status.healthy is None else status.healthy
     return _replace(status, container_status=status.container_status or last.container_status, healthy=healthy)
