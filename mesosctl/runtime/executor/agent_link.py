@@ -33,7 +33,8 @@ _STDERR = 2
 _BACKOFF_SECONDS = 1.0
 """The longest wait before reconnecting.
 
-Half of the agent's own limit is used if that is shorter, so that no executor reconnects too late.
+The agent sets a limit too (MESOS_SUBSCRIPTION_BACKOFF_MAX). Half of that limit is used if it is shorter, so that no
+executor reconnects too late.
 """
 _LAST_CALLS_SECONDS = 5.0
 """How long a crashed executor tries to report its failure. Without that report, the agent still fails its tasks."""
@@ -46,9 +47,13 @@ class ExecutorCore(Protocol):
 
     def event(self, event: Event) -> None: ...
 
-    def disconnected(self) -> None: ...
+    def disconnected(self) -> None:
+        """Handle the loss of the connection to the agent, which may be temporary."""
+        ...
 
-    def abandoned(self) -> None: ...
+    def abandoned(self) -> None:
+        """Handle the final loss of the agent: it has rejected this executor, or has not come back in time."""
+        ...
 
 
 class AgentLink:
@@ -101,6 +106,7 @@ class AgentLink:
     def _on_task_done(self, task: asyncio.Task[None]) -> None:
         self._running.discard(task)
         if not task.cancelled():
+            # This raises the task's exception, if it has one.
             task.result()
 
     async def serve(self, executor: ExecutorCore) -> None:
@@ -271,7 +277,7 @@ async def read_head(reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
 
 
 async def read_chunks(reader: asyncio.StreamReader) -> AsyncGenerator[bytes, None]:
-    """Yield the chunks of a chunked body."""
+    """Yield the chunks of a chunked body. Each has a line with its size in hexadecimal, the data, and CRLF."""
     while size := int((await _read_line(reader)).partition(";")[0], 16):
         yield await reader.readexactly(size)
         await reader.readexactly(2)
@@ -285,7 +291,10 @@ TOKEN = "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
 HOSTNAME = "MESOSCTL_AGENT_HOSTNAME"
 """The environment variable with the agent's host name. It is set if the agent uses TLS."""
 TLS_NOW = "MESOSCTL_AGENT_TLS"
-"""The environment variable with the path of a file to which the agent writes its TLS variables at each start."""
+"""The environment variable with the path of a file to which the agent writes its TLS settings at each start.
+
+From that file, a running executor learns whether a restarted agent has other settings.
+"""
 
 
 class AgentEndpoint(msgspec.Struct, frozen=True):
@@ -294,6 +303,7 @@ class AgentEndpoint(msgspec.Struct, frozen=True):
     host: str
     port: int
     tls: TlsChoice = msgspec.field(default_factory=lambda: TlsChoice(None))
+    """Decides for each connection whether to use TLS, which can change when the agent restarts."""
     name: str | None = None
     """The agent's hostname in its certificate."""
     token: str | None = None

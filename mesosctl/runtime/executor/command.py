@@ -40,12 +40,14 @@ class CommandProgram(AgentLink):
         self._process.signal(number)
 
     def prober(self) -> CheckProber:
+        """Return the object that carries out the task's checks and health checks."""
         # Imported only here, because most tasks have no checks.
         from mesosctl.runtime.executor.checks.probes import LoopProber
 
         return LoopProber(self._process.run, lambda problem: log(f"A check had no result: {problem}"))
 
     def adopt_orphans(self) -> None:
+        """Make this process a subreaper, so that the orphans of the task's processes become its children."""
         self._process.adopt_orphans()
 
     async def run(self) -> None:

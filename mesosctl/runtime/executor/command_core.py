@@ -52,6 +52,7 @@ class CommandExecutor:
         self._effects = effects
         self._reports = Reports(identity, clock, effects.send)
         self._framework: FrameworkInfo | None = None
+        # None until the agent has sent the task.
         self._life: TaskLife | None = None
         self._orphaned = False
         """Whether the agent is gone for good. The executor then exits without waiting for acknowledgements."""
@@ -75,6 +76,7 @@ class CommandExecutor:
                 self._life.kill(grace_seconds(policy) if policy else self._life.grace_seconds)
             case Event.Type.ACKNOWLEDGED if event.acknowledged:
                 self._reports.on_acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
+                # Exit once the task has ended and no status is waiting for its acknowledgement.
                 if self._life and not self._life.is_alive and not self._reports.waiting:
                     self._effects.stop()
             case Event.Type.SHUTDOWN | Event.Type.ERROR:
@@ -108,8 +110,8 @@ class CommandExecutor:
     def on_failed(self, problem: str, *, may_have_started: bool = False) -> None:
         """Fail the task because its command could not be started.
 
-        `may_have_started` selects another reason for the status update. Marathon uses the reason to tell whether the
-        task can have touched its volume.
+        With `may_have_started`, the status update gets a reason that does not rule out that the command has run.
+        Marathon uses the reason to tell whether the task can have touched its volume.
         """
         assert self._life is not None
         if may_have_started:

@@ -58,7 +58,7 @@ class AgentApi:
         """Send a call that launches a session (a command inside a container), and discard its output until it exits.
 
         Cancelling this closes the connection, which kills the command. `running` is set while the command runs. Raises
-        the same errors as `call`.
+        the same errors as the method `call`.
         """
         accept = "Accept: application/recordio\r\nMessage-Accept: application/json\r\n"
         async with self._open_response(call, accept) as (reader, _), aclosing(read_chunks(reader)) as records:
@@ -115,6 +115,7 @@ class DefaultProgram(AgentLink):
         self.spawn(self._signal(container_id, number))
 
     def prober(self, container_id: ContainerID) -> IndirectProber:
+        """Return the object that carries out a task's checks. Without the agent, a check counts as not tried."""
         run = partial(self._run_within, container_id)
         return IndirectProber(run, lambda problem: log(f"A check had no result: {problem}"), NotTried.NO_AGENT)
 
@@ -145,7 +146,7 @@ class DefaultProgram(AgentLink):
             self._executor.on_exited(container_id, status)
 
     async def _wait_for_exit(self, container_id: ContainerID) -> int | None:
-        """Wait until a container exits, and return its wait status, or None if the agent does not know it.
+        """Wait until a container exits, and return its wait status, or None if the agent does not know the status.
 
         Retries while the agent is unreachable. Raises ValueError and AgentCallError.
         """
@@ -184,6 +185,7 @@ class DefaultProgram(AgentLink):
         if status is None:
             raise ValueError("The command's status is unknown")
         code = os.waitstatus_to_exitcode(status)
+        # A code of -N means that signal N killed the command. A shell reports that as 128 + N.
         return code if code >= 0 else 128 - code
 
     async def _signal(self, container_id: ContainerID, number: int) -> None:

@@ -68,6 +68,7 @@ class _Member:
     group: _Group
     effects: DefaultEffects
     life: TaskLife = field(init=False)
+    """The task's state machine, which reports its statuses and carries out a kill."""
     is_launched: bool = False
     problem: str | None = None
     """Why the launch failed, if it did."""
@@ -193,8 +194,9 @@ class DefaultExecutor:
             self._effects.launch(member.container_id, member.life.info)
 
     def _finish_group_launch(self, group: _Group) -> None:
-        """Once every launch in a group has finished, report the tasks as started. If any launch failed, kill the
-        rest.
+        """Once every launch in a group has finished, report the tasks as started.
+
+        If any launch failed, the other tasks are killed instead.
         """
         if not all(member.is_settled for member in group.members):
             return
@@ -205,6 +207,7 @@ class DefaultExecutor:
             if member.problem is not None:
                 member.life.on_start_failed(member.problem, Reason.REASON_CONTAINER_LAUNCH_FAILED)
                 continue
+            # A task that is killed before `on_started` gets SIGTERM from that call, and is never reported as running.
             if failed:
                 member.life.kill(member.life.grace_seconds)
             member.life.on_started(ContainerStatus(container_id=member.container_id))

@@ -3,6 +3,9 @@
 It is the command executor (`command_core`), with a container in place of the task's process. The same program also runs
 a framework's own executor in a container. In that case it only starts the container, waits for it, and exits with its
 status.
+
+`place` (a `ContainerPlace`) has the settings that the agent chose for the container, such as its name, sandbox and
+limits. The agent passes them in an environment variable.
 """
 
 from __future__ import annotations
@@ -69,7 +72,8 @@ class DockerProcess:
                 secrets,
             )
         except EngineError as error:
-            # If the engine stopped answering instead of refusing the call, it may have started the container.
+            # An error without an HTTP status means that the engine stopped answering, instead of refusing the call. It
+            # may have started the container before that.
             self._executor.on_failed(str(error), may_have_started=not error.status)
         else:
             self._executor.on_exited(ended.status, ended.message, ended.reason)
@@ -97,8 +101,8 @@ def build_task_request(place: ContainerPlace, task: TaskInfo) -> Json:
     limits = (limit_of(task.limits, "cpus"), limit_of(task.limits, "mem"))
     request = create_request(place, task.container, task.command or CommandInfo(shell=False), task.resources, limits)
 
-    # The engine may stop the container by itself, as in a restart without live-restore. It should then allow the task's
-    # grace period too.
+    # The engine may stop the container by itself, for example when it restarts without live-restore. The engine should
+    # then allow the task's grace period too.
     if (grace := grace_seconds(task.kill_policy)) > _DEFAULT_STOP_TIMEOUT_SECONDS:
         request.setdefault("StopTimeout", math.ceil(grace))
     return request

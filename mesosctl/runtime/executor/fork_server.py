@@ -59,14 +59,15 @@ _STILL_RUNNING = (0, 0)
 _KILL_PASSES = 20
 """How often leftover processes are listed and killed. One may fork while the others are being killed."""
 WARM_UP_BEFORE = 4
-"""The warm-up runs before the executor with this number is forked.
+"""The warm-up (see `warm_up`) runs just before the executor with this number is forked.
 
-It only pays off from then on, and many agents, in tests and on small hosts, run just a few executors.
+It only pays off for that many executors or more, and many agents, in tests and on small hosts, run fewer.
 """
 _VARIABLES_READ_FROM_OS_ENVIRON = (PLAN, KIND, DOCKER_PLACE)
 """If a request has one of these variables, the child needs its environment in `os.environ`.
 
-The command executor does not, because it gets its environment as an argument.
+They select the fetcher, the default executor and the Docker executor. The command executor does not need `os.environ`,
+because it gets its environment as an argument.
 """
 
 
@@ -76,15 +77,16 @@ class _Child(msgspec.Struct, frozen=True, gc=False):
     container_id: str
     directory: str
     is_foreign: bool
-    """Whether it is a framework's own executor.
+    """Whether it is a framework's own executor, and not a built-in one.
 
-    The orphans of such an executor become children of the fork server even while it runs. The command executor, by
-    contrast, adopts its task's orphans itself.
+    The orphans of such an executor become children of the fork server even while the executor runs. The command
+    executor, by contrast, adopts its task's orphans itself.
     """
 
 
 def main() -> None:
     """Serve the agent until it closes the socket. The command-line arguments are additional modules to import."""
+    # Move the agent's socket away from standard input, so that the executors get /dev/null there.
     agent = socket.socket(fileno=os.dup(0))
     null = os.open(os.devnull, os.O_RDONLY)
     os.dup2(null, 0)
@@ -96,6 +98,7 @@ def main() -> None:
         for name in sys.argv[1:]:
             importlib.import_module(name)
     gc.set_threshold(COLLECT_AFTER)
+    # Exempt all existing objects from garbage collection, so that their memory stays shared with the children.
     gc.freeze()
 
     children: dict[int, _Child] = {}
@@ -113,6 +116,7 @@ def _reap_remaining_executors(agent: socket.socket, children: dict[int, _Child])
     for number in (1, 2):
         os.dup2(os.open(os.devnull, os.O_WRONLY), number)
     while children:
+        # Wait until a child has exited, but leave it to `_reap`.
         os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)
         _reap(agent, children)
 
@@ -177,17 +181,18 @@ def _reap(agent: socket.socket, children: dict[int, _Child]) -> None:
 
 
 def _kill_leftovers(executor: int, children: dict[int, _Child]) -> None:
-    """Kill the processes that the exited executor with the pid `executor` has left behind.
+    """Kill the processes that an exited executor has left behind.
 
     They are this process's adopted children and their descendants, so only those are searched. Reading all of the
     host's processes for each of hundreds of executors that exit together would take minutes.
     """
     for _ in range(_KILL_PASSES):
+        # Orphans are the children that are not executors. `waitpid` also reaps those of them that have exited.
         orphans = [
             pid for pid in children_of_self().difference(children) if os.waitpid(pid, os.WNOHANG) == _STILL_RUNNING
         ]
         leftovers = {*orphans, *find_descendants(*orphans)}
-        # If another framework's executor is running, some of the orphans may be its own, and must be spared.
+        # If a framework's own executor is still running, some of the orphans may belong to it, and must be spared.
         if leftovers and any(child.is_foreign for pid, child in children.items() if pid != executor):
             leftovers = {pid for pid in leftovers if _belongs_to(pid, executor, children[executor].directory)}
             leftovers |= find_descendants(*leftovers)
@@ -242,6 +247,7 @@ def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> N
         if not request.environment.keys().isdisjoint(_VARIABLES_READ_FROM_OS_ENVIRON):
             os.environ.clear()
             os.environ.update(request.environment)
+        # The variable `PLAN` lists the URIs to download into the sandbox.
         if PLAN in request.environment:
             # Imported only here, so that its dependencies are loaded only when there is something to fetch.
             from mesosctl.runtime.fetcher import program as fetcher

@@ -18,8 +18,9 @@ from mesosctl.runtime.process.spawn import DOCKER_PLACE, KIND
 
 async def _run(environment: Mapping[str, str]) -> None:
     program = CommandProgram(environment)
-    # This is not part of the constructor, because the fork server's warm-up creates a CommandProgram too, and the
-    # children of that process are executors.
+    # Become the subreaper of the task's processes. The constructor must not do that, because the fork server (the
+    # helper from which the agent forks executors) also creates a CommandProgram when it warms up. That program would
+    # mistake the fork server's other children, which are executors, for its task's orphans.
     program.adopt_orphans()
     await program.run()
 
@@ -27,8 +28,9 @@ async def _run(environment: Mapping[str, str]) -> None:
 def main(environment: Mapping[str, str] = os.environ) -> None:
     """Run the executor that `environment` selects, until its tasks have ended.
 
-    The command executor uses `environment` as its own. If it contains `KIND` or `DOCKER_PLACE`, `os.environ` must have
-    the same content, because the other executors read that.
+    The variable `DOCKER_PLACE` selects the Docker executor, and `KIND` the default executor. Both of these read
+    `os.environ`, which must then have the same content as `environment`. Only the command executor uses `environment`
+    itself.
     """
     try:
         if DOCKER_PLACE in environment:

@@ -77,6 +77,7 @@ class TaskLife:
         self._running = False
         self._container_status: ContainerStatus | None = None
 
+        # When the task was told to stop or, later, when the stop signal reached it. None until it is killed.
         self._killed_at: float | None = None
         self._kill_grace = 0.0
         """The grace period of the latest kill, in seconds."""
@@ -207,7 +208,7 @@ class TaskLife:
         self._schedule_escalation()
 
     def _schedule_escalation(self) -> None:
-        """Set the timer for SIGKILL anew, or only cancel it while the SIGTERM has not been delivered."""
+        """Cancel the timer for SIGKILL, and set a new one unless the SIGTERM is still waiting to be delivered."""
         if self._escalation:
             self._escalation.cancel()
         if self.is_alive and self._killed_at is not None and not self._is_signal_pending:

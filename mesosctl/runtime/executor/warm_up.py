@@ -51,6 +51,7 @@ def warm_up() -> None:
 
 async def run_one_executor() -> list[TaskState | None]:
     """Run one executor until its trivial task has exited, and return the states that it reported for the task."""
+    # The host and port are never used.
     agent = _FakeAgent("", 0)
     async with asyncio.timeout(_TIMEOUT_SECONDS):
         await CommandProgram(_ENVIRONMENT, agent).run()
