@@ -244,7 +244,8 @@ class AgentConnection:
 
     def _close_calls(self) -> None:
         if self._calls:
-            self._calls[1].close()
+            _, writer = self._calls
+            writer.close()
             self._calls = None
 
     async def _exchange(
@@ -268,7 +269,8 @@ class AgentConnection:
 
 async def read_head(reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
     """Read the status and the headers of an answer; header names are in lower case."""
-    status = int((await _read_line(reader)).split(" ")[1])
+    status_line = await _read_line(reader)  # such as "HTTP/1.1 200 OK"
+    status = int(status_line.split(" ")[1])
     headers = {}
     while line := await _read_line(reader):
         name, _, value = line.partition(":")

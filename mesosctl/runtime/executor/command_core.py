@@ -140,8 +140,10 @@ class CommandExecutor:
         self._stop_if_orphaned()
 
     def _launch(self, task: TaskInfo) -> None:
-        report, supports_killing_state = self._reports.report, has_killing_state(self._framework)
-        self._life = TaskLife(task, self._clock, self._effects, report, has_killing_state=supports_killing_state)
+        supports_killing_state = has_killing_state(self._framework)
+        self._life = TaskLife(
+            task, self._clock, self._effects, self._reports.report, has_killing_state=supports_killing_state
+        )
         try:
             self._effects.start(task)
         except (OSError, ValueError, LookupError) as error:

@@ -158,7 +158,7 @@ class DefaultProgram(AgentLink):
                 await asyncio.sleep(_RETRY_SECONDS)
                 continue
             result = answer.wait_nested_container if answer else None
-            return (result or Response.WaitNestedContainer()).exit_status
+            return result.exit_status if result else None
 
     async def _run_within(self, parent: ContainerID, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
         """Run a check's command inside the container `parent`, and return its exit code, as a shell would report it.

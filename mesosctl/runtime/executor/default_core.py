@@ -184,11 +184,13 @@ class DefaultExecutor:
         for task in tasks:
             container_id = ContainerID(str(uuid.uuid4()), self._container_id)
             member = _Member(container_id, group, self._effects)
+            # The member serves as the task's command: `TaskLife` calls its `signal` and `prober`.
             member.life = TaskLife(
                 task, self._clock, member, self._reports.report, has_killing_state=supports_killing_state
             )
             group.members.append(member)
-            self._members[task.task_id.value] = self._by_container[container_id.value] = member
+            self._members[task.task_id.value] = member
+            self._by_container[container_id.value] = member
 
         for member in group.members:
             self._effects.launch(member.container_id, member.life.info)

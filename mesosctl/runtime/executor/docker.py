@@ -145,7 +145,7 @@ async def _run_custom_executor(environment: Mapping[str, str]) -> int:
     variables["MESOS_DIRECTORY"] = place.mapped_sandbox
     assert info.container is not None
     request = create_request(place, info.container, command, info.resources, environment=variables)
-    ended = await DockerContainer(Engine(place.socket), place).run(request, lambda about: None)
+    ended = await DockerContainer(Engine(place.socket), place).run(request, lambda report: None)
     log(ended.message)
     return os.waitstatus_to_exitcode(ended.status)
 

@@ -113,8 +113,8 @@ def _reap_remaining_executors(agent: socket.socket, children: dict[int, _Child])
     """
     agent.close()
     signal.set_wakeup_fd(-1)
-    for number in (1, 2):
-        os.dup2(os.open(os.devnull, os.O_WRONLY), number)
+    for descriptor in (1, 2):
+        os.dup2(os.open(os.devnull, os.O_WRONLY), descriptor)
     while children:
         # Wait until a child has exited, but leave it to `_reap`.
         os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)
@@ -159,7 +159,7 @@ def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
             pid = os.fork()
             if pid == 0:
                 _become_executor(request, [agent, wakeup, writer])
-            children[pid] = _Child(request.container_id, request.directory, request.command is not None)
+            children[pid] = _Child(request.container_id, request.directory, is_foreign=request.command is not None)
             _send_to_agent(agent, Spawned(request.container_id, pid))
 
 
@@ -180,7 +180,7 @@ def _reap(agent: socket.socket, children: dict[int, _Child]) -> None:
             _send_to_agent(agent, Exited(children.pop(ended.si_pid).container_id, status))
 
 
-def _kill_leftovers(executor: int, children: dict[int, _Child]) -> None:
+def _kill_leftovers(executor_pid: int, children: dict[int, _Child]) -> None:
     """Kill the processes that an exited executor has left behind.
 
     They are this process's adopted children and their descendants, so only those are searched. Reading all of the
@@ -193,8 +193,8 @@ def _kill_leftovers(executor: int, children: dict[int, _Child]) -> None:
         ]
         leftovers = {*orphans, *find_descendants(*orphans)}
         # If a framework's own executor is still running, some of the orphans may belong to it, and must be spared.
-        if leftovers and any(child.is_foreign for pid, child in children.items() if pid != executor):
-            leftovers = {pid for pid in leftovers if _belongs_to(pid, executor, children[executor].directory)}
+        if leftovers and any(child.is_foreign for pid, child in children.items() if pid != executor_pid):
+            leftovers = {pid for pid in leftovers if _belongs_to(pid, executor_pid, children[executor_pid].directory)}
             leftovers |= find_descendants(*leftovers)
 
         alive = list(filter(is_alive, leftovers))
@@ -203,10 +203,10 @@ def _kill_leftovers(executor: int, children: dict[int, _Child]) -> None:
         signal_all(None, alive, signal.SIGKILL)
 
 
-def _belongs_to(pid: int, executor: int, directory: str) -> bool:
+def _belongs_to(pid: int, executor_pid: int, directory: str) -> bool:
     """Return whether a process is in an executor's session, or has its sandbox `directory`."""
     try:
-        return os.getsid(pid) == executor or sandbox_of(pid) == directory
+        return os.getsid(pid) == executor_pid or sandbox_of(pid) == directory
     except OSError:
         return False
 
@@ -233,9 +233,9 @@ def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> N
 
         with directory_in_sandbox(request.directory) as sandbox:
             os.chdir(sandbox)
-        for number, name in ((1, "stdout"), (2, "stderr")):
+        for descriptor, name in ((1, "stdout"), (2, "stderr")):
             file = open_in_sandbox(".", name, os.O_WRONLY | os.O_APPEND)
-            os.dup2(file, number)
+            os.dup2(file, descriptor)
             os.close(file)
         apply_preparation(request.preparation)
 

@@ -163,8 +163,10 @@ class TaskLife:
             state, reason = TaskState.TASK_FAILED, limitation
         elif self.is_killed:
             state, reason = TaskState.TASK_KILLED, None
+        elif status:
+            state, reason = TaskState.TASK_FAILED, None
         else:
-            state, reason = TaskState.TASK_FAILED if status else TaskState.TASK_FINISHED, None
+            state, reason = TaskState.TASK_FINISHED, None
 
         message = self._fatal_result or message or f"Command {describe_wait_status(status)}"
         labels = None

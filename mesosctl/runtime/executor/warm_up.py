@@ -73,7 +73,8 @@ class _FakeAgent(AgentEndpoint, frozen=True):
 
     async def open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         agent_socket, executor_socket = socket.socketpair()
-        self.serving.append(asyncio.create_task(self._serve(*await asyncio.open_connection(sock=agent_socket))))
+        reader, writer = await asyncio.open_connection(sock=agent_socket)
+        self.serving.append(asyncio.create_task(self._serve(reader, writer)))
         return await asyncio.open_connection(sock=executor_socket)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
