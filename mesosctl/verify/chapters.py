@@ -15,7 +15,7 @@ from mesosctl.model import Cluster, Role, SelinuxMode
 from mesosctl.verify.results import NOT_APPLICABLE, CheckOutcome, Omission
 
 MANAGED_FILES = "Managed files"
-"""The title used in place of a chapter's when the comparison of the files that mesosctl manages was left out."""
+"""The title that the report uses instead of a chapter's, if the files that mesosctl manages were not compared."""
 MANAGED_FILES_TEST = "test_managed_files"
 
 UNREACHED = "its hosts could not be reached"
@@ -112,6 +112,7 @@ def list_omissions(
         if reason := _explain_omission(chapter, cluster, selected, outcomes):
             omissions.append(Omission(chapter.title, reason))
 
+    # The comparison of files is reported by host. It may have been skipped on a host, or not have reached the host.
     hosts_by_reason: dict[str, list[str]] = {}
     for outcome in outcomes:
         if outcome.test == MANAGED_FILES_TEST and outcome.status == NOT_APPLICABLE:
@@ -125,6 +126,7 @@ def list_omissions(
     for reason, hosts in hosts_by_reason.items():
         omissions.append(Omission(MANAGED_FILES, reason, tuple(sorted(hosts, key=order.__getitem__))))
 
+    # If the comparison ran on no host at all, one omission without hosts says so.
     if not reached:
         omissions.append(Omission(MANAGED_FILES, UNREACHED if MANAGED_FILES_TEST in selected else DESELECTED))
     return omissions
@@ -141,6 +143,7 @@ def _explain_omission(
     own_outcomes = [outcome for outcome in outcomes if chapter.includes(outcome.test)]
     if any(outcome.status != NOT_APPLICABLE for outcome in own_outcomes):
         return ""
+    # All of the chapter's tests were skipped, so report their reasons.
     if own_outcomes:
         return "; ".join(sorted({outcome.message for outcome in own_outcomes}))
     return UNREACHED if any(map(chapter.includes, selected)) else DESELECTED

@@ -39,9 +39,10 @@ class Scope:
     """Whether the test runs once for the whole cluster, instead of once for each host."""
 
     def applies(self, cluster: Cluster, host: Host | None, role: Role | None) -> bool:
-        """Return whether the test should run for `host`, or for the whole cluster if that is None.
+        """Return whether the test should run for `host`, or for the whole cluster if `host` is None.
 
-        `role` is the value of `--role`. If it is given, only the tests for exactly that role apply.
+        `role` is the value of the option `--role`. If it is given, only the tests whose own `role` is exactly that
+        apply.
         """
         if self.when and not self.when(cluster):
             return False

@@ -50,7 +50,7 @@ class Fixtures:
         """The error of each host that could not be reached, so that it is not tried again for every test."""
         self._file_comparisons: Mapping[str, FileComparison] | None = None
         self._place = WHOLE
-        """The name of the host that the current test is for, or `WHOLE` if it is for the whole cluster."""
+        """The name of the host that the current test is for, or `WHOLE_CLUSTER`. Subclasses set it before each test."""
 
     def pytest_configure(self, config: pytest.Config) -> None:
         config.addinivalue_line("markers", f"{MARK}(check): what the test is about")
@@ -68,7 +68,7 @@ class Fixtures:
             metafunc.parametrize("node", nodes, ids=[node.name for node in nodes])
 
     def _select_nodes(self, metafunc: pytest.Metafunc) -> Sequence[Node]:
-        """Return those of the run's hosts that the test module's `testinfra_hosts` lists.
+        """Return those of the selected hosts that the test module's `testinfra_hosts` lists.
 
         As in testinfra, the option `--hosts` overrides that variable.
         """
@@ -116,10 +116,12 @@ class Fixtures:
         if self._place != WHOLE:
             return self._connect_to(self._cluster.host(self._place))
 
+        # Only a secured cluster has a vault, which holds its certificates and passwords.
         fallbacks = (host for host in self._cluster.hosts if host.is_server or not self._cluster.vault)
         for candidate in (node, *fallbacks):
             with suppress(TransportError):
                 return self._connect_to(candidate)
+        # No host can be reached. Raise the error of `node`.
         return self._connect_to(node)
 
     def _connect_to(self, node: Node) -> Host:
@@ -159,7 +161,7 @@ def get_scope(item: pytest.Item) -> Scope:
 
 
 def get_tested_host_name(item: pytest.Item) -> str:
-    """Return the name of the host that a test is for, or `WHOLE` if it has none."""
+    """Return the name of the host that a test is for, or `WHOLE_CLUSTER` if it has none."""
     assert isinstance(item, pytest.Function)
     node = item.callspec.params.get("node") if hasattr(item, "callspec") else None
     return node.name if isinstance(node, Node) else WHOLE

@@ -25,6 +25,8 @@ def resolve_node_names(host: Host, nodes: Sequence[Node]) -> Iterator[tuple[Node
         # A name server may take long for each unknown name. The command stops at the first one, so that it does not
         # time out, and the next command continues after it.
         printed = host.run(f'for name in {names}; do getent ahosts "$name" || break; echo ,; done').stdout
+        # Each resolved name ends with a comma line. What follows the last comma is empty, and is the answer for the
+        # unknown name, if there is one.
         answers = printed.split(",\n")[:NAMES_AT_ONCE]
         for node, answer in zip(nodes, answers, strict=False):
             yield node, {line.partition(" ")[0] for line in answer.splitlines()}

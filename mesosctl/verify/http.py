@@ -66,8 +66,9 @@ def fetch(host: Host, url: str, path: str, login: Login | None, *, name: str = "
 def _choose_login(cluster: Cluster, node: Node, role: Role, sender: str) -> Login | None:
     """Return the credentials with which the host `sender` requests a service, or None if it needs none.
 
-    A host that has never had the servers' passwords must not be given them now. It asks masters and Marathon as the
-    user that Prometheus uses for metrics.
+    The vault holds a secured cluster's passwords. It calls a host "confined" if the host has only ever had the secrets
+    of its own agent. Such a host must not be given the passwords of masters and Marathon now, so it logs in to them as
+    the user that Prometheus uses for metrics.
     """
     if role is Role.AGENT:
         return endpoints.find_agent_login(cluster, endpoints.build_service_url(cluster, node, role))
@@ -82,6 +83,7 @@ def fetch_anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> l
     """Send requests (`METHOD path`) without credentials or a body on one connection, and return their status codes."""
     server = urlsplit(url)
     lines = [line for request in requests for line in (f"{request} HTTP/1.1", f"Host: {server.netloc}", "")]
+    # Add a header to the last request, before its blank line, so that the server closes the connection after it.
     answers = _send_raw_request(host, server, [*lines[:-1], "Connection: close", ""])
     return [int(status) for status in re.findall(r"HTTP/1\.1 (\d{3}) ", answers)]
 
@@ -90,6 +92,7 @@ def _send_raw_request(host: Host, server: SplitResult, lines: Sequence[str]) -> 
     """Send these lines from `host` to the server, and return its raw response. Raises AssertionError if none comes."""
     print_request = f"printf '%s\\r\\n' {' '.join(map(shlex.quote, lines))}"
     if server.scheme == "https":
+        # TLS_CLIENT is an `openssl s_client` command.
         script = f"{print_request} | {TLS_CLIENT} {shlex.quote(server.netloc)} 2>/dev/null"
     else:
         script = f"exec 3<>/dev/tcp/{server.hostname}/{server.port} && {print_request} >&3 && cat <&3"

@@ -19,8 +19,8 @@ NOT_IN_XML = re.compile("[\ud800-\udfff\ufffe\uffff]")
 def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult], omissions: Sequence[Omission]) -> None:
     """Write a report with a test suite for each host, and a test case for each check. Raises MesosctlError.
 
-    `cluster` is the cluster's name. Each of the `omissions`, which say what was not checked, becomes a skipped case in
-    the suite of the whole cluster.
+    `cluster` is the cluster's name. The checks of the whole cluster have a suite of their own, under the pseudo host
+    name `WHOLE_CLUSTER`. Each of the `omissions`, which say what was not checked, becomes a skipped case in that suite.
     """
     root = Xml.Element("testsuites", name=f"verify {cluster}")
     suites = {result.host: _add_suite(root, cluster, result) for result in results}

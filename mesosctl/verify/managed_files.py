@@ -2,7 +2,10 @@
 
 It makes the same dry run as `mesosctl plan`, but only for the resources that are files. The dry run takes no lock and
 writes nothing to a host. It asks for no diffs, so no file's content leaves a host. It also skips the safety checks that
-guard real changes, because their refusal would hide the very file that causes it.
+guard real changes: a changed file can make such a check stop the run, and that very file would then not be reported.
+
+A "server" is a host that runs ZooKeeper, a master or Marathon. The "runtime" is the implementation of Mesos that is
+bundled with mesosctl, and has the same version.
 """
 
 from __future__ import annotations
@@ -50,7 +53,7 @@ class FileComparison:
     error: str = ""
     """Why the comparison failed before it had seen all files."""
     omission: str = ""
-    """Why all or some of the files cannot be compared from this control machine."""
+    """Why all or some of the files cannot be compared from the machine that runs mesosctl."""
 
 
 def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: int) -> dict[str, FileComparison]:
@@ -78,7 +81,7 @@ def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: 
 
 
 def _find_missing_references(cluster: Cluster) -> list[str]:
-    """Return the inventory's `env:` and `file:` references that have no value on this machine.
+    """Return the inventory's references to secrets (`env:NAME`, `file:PATH`) that have no value on this machine.
 
     Only those secrets are considered that are merely copied to hosts, such as the passwords of Docker registries.
     """
@@ -110,8 +113,8 @@ def _explain_missing_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> st
     trusted = {name: host_facts.identity.authorities for name, host_facts in facts.items()}
     problem = authority.check_machine_is_current(cluster, trusted)
 
-    # Other problems are no reason to skip the comparison. If the hosts are secured and the inventory is not, for
-    # example, that is a real difference.
+    # Only missing secrets are a reason to skip the comparison. Other problems are not: if the hosts are secured and the
+    # inventory is not, for example, that is a real difference.
     return f"{problem.text}; {problem.fix}" if problem and problem.id == authority.CLUSTER_SECRETS else ""
 
 
@@ -135,7 +138,8 @@ def _find_runtime_version(cluster: Cluster, facts: Facts) -> str:
     link = bundled_release(cluster)
     digests = dict(facts.releases)
 
-    # The link leads to a folder that is named VERSION-BUILD, and both have the same digest.
+    # `digests` has the SHA-256 of each unpacked release, by path. The symlink leads to a folder that is named
+    # VERSION-BUILD, where BUILD is the start of the digest. The symlink and the folder have the same digest.
     for path, digest in digests.items():
         if digest == digests.get(link) and path.endswith(f"-{digest[:8]}"):
             return posixpath.basename(path).rpartition("-")[0]
@@ -144,6 +148,7 @@ def _find_runtime_version(cluster: Cluster, facts: Facts) -> str:
 
 def _compare_by_dry_run(context: ClusterReader) -> dict[str, FileComparison]:
     """Make the dry run of `plan` for only the files of the selected hosts, and return the results by host name."""
+    # Complete the cluster with the keys and secrets that its files contain, without storing anything.
     selected = {host.name: context.facts[host.name] for host in context.limit.hosts}
     servers = {name: facts for name, facts in context.facts.items() if name not in selected}
     survey = SurveyedRun(cluster=context.cluster, hosts=context.limit.hosts, facts=selected, servers=servers)
@@ -183,7 +188,7 @@ class _FileSelector:
 
     def read_comparison(self, report: HostReport) -> FileComparison:
         """Return the comparison of one host, from that host's report of the dry run."""
-        # A dry run also reports the results of its hooks, which are not files.
+        # The report may also have results of work between the stages (hooks), which are not files.
         results = (result for stage in report.stages for result in stage.results if result.resource in self._names)
         differences = (
             f"{self._names[result.resource]} ({_describe_difference(result)})"
@@ -205,7 +210,8 @@ class _FileSelector:
 def _list_files(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     files = [resource for resource in step.resources(cluster, host, facts) if isinstance(resource, FILE_RESOURCES)]
 
-    # `bootstrap --bundle` gives a host no package repositories, and `verify` has no such option to be told so.
+    # `bootstrap --bundle` installs from an offline bundle, and gives a host no package repositories. `verify` has no
+    # such option, so it also relies on the host's facts to know that these files are not expected.
     is_offline = bool(cluster.bundle) or facts.offline
     return [file for file in files if not (is_offline and adds_repository(file))]
 

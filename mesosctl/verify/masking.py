@@ -22,14 +22,16 @@ PIECE_LENGTH = 8
 
 
 class ReportMask:
-    """Masks secrets, and pieces of them, in a text. As a plugin of pytest, it masks the operands of comparisons."""
+    """Masks secrets, and fragments of them, in a text. As a plugin of pytest, it masks the operands of comparisons."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._mask = Mask(cluster)
 
     def __call__(self, text: str) -> str:
-        """Return the text with every secret, and every run of `PIECE_LENGTH` or more characters of one, hidden."""
+        """Return the text with every secret, and every run of `MIN_FRAGMENT_LENGTH` or more characters of one,
+        hidden.
+        """
         # Without a final line break, the mask would treat the text as one line of a stream, and would carry an
         # unfinished private key over to the next text.
         text = self._mask(f"{text}\n").removesuffix("\n")
@@ -59,6 +61,7 @@ class ReportMask:
                 continue
             # The URL of a webhook is a secret, but masking its scheme would damage every other URL.
             secret = re.sub(r"^https?://", "", secret.strip())
+            # The slices remove the quotes, and the `b` of bytes.
             escaped = (repr(secret)[1:-1], ascii(secret)[1:-1], repr(secret.encode(errors="replace"))[2:-1])
             spellings |= {secret, quote(secret, safe="", errors="replace"), *escaped}
         return spellings
@@ -95,6 +98,7 @@ class ReportMask:
         # Let pytest's other hooks make the detailed diff, from the masked values.
         explain = config.pluginmanager.subset_hook_caller("pytest_assertrepr_compare", [self])
         explanations = explain(config=config, op=op, left=masked_left, right=masked_right)
+        # Use the first explanation, if there is one, with our summary in place of its first line.
         return [summary, *next((list(lines)[1:] for lines in explanations), [])]
 
     def _mask_value(self, value: object) -> object:

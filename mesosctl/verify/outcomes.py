@@ -26,8 +26,10 @@ def read_outcome(
     """Return the outcome of a test from the reports of its phases and subtests. It fails if any of them has failed.
 
     For a shipped check, only the assertion's message is kept. It says all that the operator needs, and pytest's
-    explanation could quote a password. A user's own test often has no message, so its outcome includes that
+    explanation could quote a password. A user's own test often has no message, so its outcome includes pytest's
     explanation, after `mask` has hidden the cluster's secrets.
+
+    The outcome's `promise` is the sentence that the report prints for the test: its docstring, or else its name.
     """
     assert isinstance(item, pytest.Function)
 

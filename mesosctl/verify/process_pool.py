@@ -33,7 +33,7 @@ THREAD_EXIT_SECONDS = 10.0
 def wait_for_new_threads() -> Iterator[None]:
     """At the end of the block, wait until the threads that it has started are gone, so that forking is safe.
 
-    Joining them is not enough. An exiting thread still cleans up in OpenSSL after Python has forgotten it. A process
+    Joining them is not enough. An exiting thread still cleans up in OpenSSL after Python regards it as ended. A process
     that is forked in that moment inherits a lock that nobody will release, and hangs at its first SSH connection.
     """
     threads_before = _list_threads()
@@ -42,7 +42,7 @@ def wait_for_new_threads() -> Iterator[None]:
 
 
 def _list_threads() -> set[int]:
-    """Return the ids of this process's threads. Only Linux also lists those that Python has forgotten."""
+    """Return the ids of this process's threads. On Linux, they include those that Python regards as ended."""
     try:
         return {int(name) for name in os.listdir("/proc/self/task")}
     except OSError:

@@ -17,7 +17,7 @@ PUBLIC = {
     Role.AGENT: _PUBLIC_MESOS_ROUTES,
     Role.MARATHON: set[str](),
 }
-"""The routes that need no credentials, by role. A test checks that they equal those in the runtime."""
+"""The routes that need no credentials, by role. A test checks that they equal the servers' own lists."""
 PREFIXES = {Role.MASTER: "/master", Role.AGENT: "/slave(1)", Role.MARATHON: ""}
 """The prefix under which each server may also serve its routes."""
 
@@ -25,7 +25,8 @@ PREFIXES = {Role.MASTER: "/master", Role.AGENT: "/slave(1)", Role.MARATHON: ""}
 def find_unprotected_routes(host: Host, url: str, role: Role, table: list[dict[str, str]]) -> list[str]:
     """Request each non-public route without credentials, and return those that respond with anything but 401.
 
-    The requests are sent from `host` to the server at `url`, whose routes are listed in `table`.
+    The requests are sent from `host` to the server at `url`, whose routes are listed in `table`. Each row has a `route`
+    (the path's pattern), a `method` (`*` for any), and an `example` of a path that matches.
     """
     protected = [route for route in table if route["route"].removeprefix(PREFIXES[role]) not in PUBLIC[role]]
     requests = [f"{route['method'].replace('*', 'GET')} {route['example']}" for route in protected]

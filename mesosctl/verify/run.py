@@ -1,10 +1,13 @@
 """Runs the acceptance checks of `mesosctl verify` on the hosts of an inventory, with pytest.
 
 The tests are the *shipped* checks in the folder `suite/`, and any tests of the user's own that `--suite` adds. Each
-test runs for one *place*: a host, identified by its name, or the whole cluster (`WHOLE`).
+test runs for one *place*: a host, identified by its name, or the whole cluster (`WHOLE_CLUSTER`).
 
 The tests are collected once for all hosts. The tests of each place then run in a forked copy of the collecting process,
 because pytest keeps its state in the process.
+
+`Plugin` inherits its fixtures from `Fixtures`, along with the attributes for the cluster, the selected hosts
+(`_nodes`), the SSH transport and the comparisons of the files that mesosctl manages.
 """
 
 from __future__ import annotations
@@ -58,7 +61,7 @@ class Selection:
     words: str = ""
     """pytest's `-k`: an expression for the names of tests, modules and hosts."""
     folders: tuple[Path, ...] = ()
-    """Folders with additional tests of the operator's own."""
+    """Folders with additional tests of the user's own."""
 
 
 def run(
@@ -100,7 +103,8 @@ def run(
         raise KeyboardInterrupt
     if status is pytest.ExitCode.USAGE_ERROR:
         message = pytest_stderr.getvalue().strip().removeprefix("ERROR: ")
-        # pytest reads the `-k` expression only after collecting, so the error is about the expression.
+        # pytest reads the `-k` expression only after collecting. So an error after collecting is about the expression,
+        # and an earlier one is about the user's folder.
         if plugin.has_collected:
             raise UsageError(message, fix="use words joined by and, or, not")
         fix = "correct that file, or choose another folder"
@@ -156,7 +160,9 @@ class Plugin(Fixtures):
         self._selected_checks: set[str] = set()
         """The names of the shipped checks that are to run."""
         self._check_outcomes: list[CheckOutcome] = []
-        """The outcomes of the shipped checks on all hosts. A user's test does not count, even with the same name."""
+        """The outcomes of the shipped checks on all hosts. A user's test is not included, even if it has a check's
+        name.
+        """
         self._own_omissions: list[Omission] = []
         """The user's modules that skip themselves, and the user's tests that apply to no host."""
 
@@ -211,7 +217,7 @@ class Plugin(Fixtures):
         if self.defects:
             return True
 
-        # pytest has applied `-k` by now, so a test that it excludes is not listed as unmatched.
+        # pytest has applied `-k` by now, so a test that `-k` excludes is not reported as one that applies to no host.
         items = []
         for item in session.items:
             if self.is_wanted(item):
@@ -238,7 +244,7 @@ class Plugin(Fixtures):
             self._reports.append(report)
 
     def _record_unmatched(self, item: pytest.Item) -> None:
-        """List a user's test as not checked, unless it is only `--limit` or `--role` that excludes it."""
+        """List a user's test that applies to no host as not checked, unless only `--limit` or `--role` excludes it."""
         assert isinstance(item, pytest.Function)
         if reason := explain_unmatched(item, self._cluster):
             self._own_omissions.append(Omission(f"{self._format_path(item.path)}::{item.originalname}", reason))
@@ -251,7 +257,10 @@ class Plugin(Fixtures):
         return str(path)
 
     def _require_tests_in(self, folder: Path, selected: Sequence[pytest.Item]) -> None:
-        """Raise MesosctlError if a folder yields no test, unless the command's options have deselected its tests."""
+        """Raise MesosctlError if a folder has no tests, or if none of them is `selected`.
+
+        The latter is no error if `--role`, `-k` or `--limit` narrows the run.
+        """
         resolved = folder.resolve()
         if not any(item.path.is_relative_to(resolved) for item in self._collected):
             fix = "pytest finds functions named test_… in files named test_….py, unless the file skips itself"

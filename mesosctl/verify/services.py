@@ -75,6 +75,7 @@ def read_env_file(host: Host, path: str, prefix: str) -> dict[str, str]:
     The prefix is removed from the names in the result.
     """
     script = '[ -e "$0" ] || { echo "$0 is missing" >&2; exit 1; }; . "$0"; env'
+    # `env -i` starts with an empty environment. The path becomes the script's $0.
     text = host.check_output("env -i PATH=/usr/bin:/bin sh -c %s %s", script, path)
     pairs = (line.partition("=") for line in text.splitlines())
     return {name.removeprefix(prefix): value for name, _, value in pairs if name.startswith(prefix)}

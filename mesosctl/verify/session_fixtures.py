@@ -1,7 +1,10 @@
 """The pytest fixtures `cluster`, `on` and `ask`, which acceptance tests share for a whole run.
 
-The plugin `fixtures.Fixtures` puts their values into pytest's stash, and the functions here read them from there. They
-are module-level functions because pytest has deprecated session fixtures that are methods of a plugin.
+`on(node)` returns the testinfra object that runs commands on a host of the inventory. `ask(node, role, path)` sends an
+HTTP request to the service that this host runs for a role.
+
+The plugin `fixtures.Fixtures` puts the fixtures' values into pytest's stash, and the functions here read them from
+there. They are module-level functions because pytest has deprecated session fixtures that are methods of a plugin.
 """
 
 from __future__ import annotations

@@ -13,7 +13,10 @@ from mesosctl.verify.fixtures import find_module_hosts, get_scope
 
 
 def explain_unmatched(item: pytest.Function, cluster: Cluster) -> str:
-    """Return why a test would not run even without `--limit` and `--role`, or "" if it would."""
+    """Return why a test applies to no host of the cluster, or "" if it applies to some.
+
+    The options `--limit` and `--role` are ignored here.
+    """
     check = get_scope(item)
     if check.role and not cluster.with_role(check.role):
         return f"no host has the role {check.role}"
