@@ -63,7 +63,7 @@ class Backend(BaseBackend):  # type: ignore[misc]
             self.hostname,
             _wrap_with_base64(f"{ENGLISH_MESSAGES}; {text}"),
             lines.append,
-            joined=False,
+            joined=False,  # keep standard error apart
             timeout=COMMAND_SECONDS,
         )
         return self.result(
@@ -93,6 +93,6 @@ def _wrap_with_base64(command: str) -> str:
     status out of the pipelines, and 5 is the script's own stdout.
     """
     # A shell prints "Killed" when its child dies from a signal. That must not become part of the command's output.
-    run = f"(exec 2>&1 >&3 3>&- 4>&- 5>&-; eval {shlex.quote(command)}); echo $? >&4"
-    encoded = f"{{ {{ {run}; }} 2>/dev/null | base64 >&2; }} 3>&1 | base64 >&5"
+    run_and_print_status = f"(exec 2>&1 >&3 3>&- 4>&- 5>&-; eval {shlex.quote(command)}); echo $? >&4"
+    encoded = f"{{ {{ {run_and_print_status}; }} 2>/dev/null | base64 >&2; }} 3>&1 | base64 >&5"
     return f'{{ status=$({{ {encoded}; }} 4>&1); }} 5>&1\nexit "$status"'

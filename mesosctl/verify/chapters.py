@@ -140,10 +140,10 @@ def _explain_omission(
         if reason := obstacle(cluster):
             return reason
 
-    own_outcomes = [outcome for outcome in outcomes if chapter.includes(outcome.test)]
-    if any(outcome.status != NOT_APPLICABLE for outcome in own_outcomes):
+    chapter_outcomes = [outcome for outcome in outcomes if chapter.includes(outcome.test)]
+    if any(outcome.status != NOT_APPLICABLE for outcome in chapter_outcomes):
         return ""
     # All of the chapter's tests were skipped, so report their reasons.
-    if own_outcomes:
-        return "; ".join(sorted({outcome.message for outcome in own_outcomes}))
+    if chapter_outcomes:
+        return "; ".join(sorted({outcome.message for outcome in chapter_outcomes}))
     return UNREACHED if any(map(chapter.includes, selected)) else DESELECTED

@@ -63,8 +63,8 @@ class Fixtures:
     @pytest.hookimpl(tryfirst=True)  # so that the id of every parametrized case begins with its host
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
         if "node" in metafunc.fixturenames:
-            check = get_scope(metafunc.definition)
-            nodes = [node for node in self._select_nodes(metafunc) if check.applies(self._cluster, node, self._role)]
+            scope = get_scope(metafunc.definition)
+            nodes = [node for node in self._select_nodes(metafunc) if scope.applies(self._cluster, node, self._role)]
             metafunc.parametrize("node", nodes, ids=[node.name for node in nodes])
 
     def _select_nodes(self, metafunc: pytest.Metafunc) -> Sequence[Node]:
@@ -96,9 +96,10 @@ class Fixtures:
 
     def is_wanted(self, item: pytest.Item) -> bool:
         """Return whether a test applies to this cluster and to the selected hosts."""
-        check = get_scope(item)
-        if check.once:
-            return set(self._nodes) == set(self._cluster.hosts) and check.applies(self._cluster, None, self._role)
+        scope = get_scope(item)
+        if scope.once:
+            are_all_hosts_selected = set(self._nodes) == set(self._cluster.hosts)
+            return are_all_hosts_selected and scope.applies(self._cluster, host=None, role=self._role)
         # If no host matches, pytest still creates the test once, without a host.
         return get_tested_host_name(item) != WHOLE
 

@@ -56,9 +56,9 @@ def fetch(host: Host, url: str, path: str, login: Login | None, *, name: str = "
     server = urlsplit(url)
     lines = [f"GET {path} HTTP/1.0", f"Host: {name or server.netloc}"]
     lines += [f"Authorization: {login.header}"] if login else []
-    answer = http.client.HTTPResponse(
-        cast("socket.socket", _FakeSocket(_send_raw_request(host, server, [*lines, ""]).encode()))
-    )
+    raw_response = _send_raw_request(host, server, [*lines, ""])
+
+    answer = http.client.HTTPResponse(cast("socket.socket", _FakeSocket(raw_response.encode())))
     answer.begin()
     return HttpAnswer(answer.status, {name.lower(): value for name, value in answer.getheaders()}, answer.read())
 
@@ -75,7 +75,8 @@ def _choose_login(cluster: Cluster, node: Node, role: Role, sender: str) -> Logi
 
     login, vault = endpoints.find_login(cluster, role), cluster.vault
     if login and vault and vault.is_confined(sender):
-        return Login(METRICS, vault.derive_passwords(METRICS)[0])
+        current_password = vault.derive_passwords(METRICS)[0]
+        return Login(METRICS, current_password)
     return login
 
 

@@ -77,8 +77,10 @@ def _add_suite(root: Xml.Element, cluster: str, result: VerifyResult) -> Xml.Ele
 
     occurrences: Counter[tuple[str, str]] = Counter()
     for outcome in result.outcomes:
+        classname = f"{cluster}.{outcome.host}.{outcome.chapter}"
+        name = outcome.promise  # the sentence that states what is checked
+
         # Some CI servers keep only one of the cases that share a name, as two tests with the same docstring would.
-        classname, name = f"{cluster}.{outcome.host}.{outcome.chapter}", outcome.promise
         occurrences[classname, name] += 1
         if occurrences[classname, name] > 1:
             name += f" ({occurrences[classname, name]})"

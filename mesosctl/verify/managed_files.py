@@ -77,7 +77,7 @@ def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: 
         # Report only the first line, because further lines may quote files.
         return {host.name: FileComparison(error=error.what.partition("\n")[0]) for host in hosts}
     finally:
-        context.survey.expire()
+        context.survey.expire()  # closes the connections
 
 
 def _find_missing_references(cluster: Cluster) -> list[str]:
@@ -110,8 +110,8 @@ def _compare_hosts(context: ClusterReader) -> dict[str, FileComparison]:
 
 def _explain_missing_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """Return why this machine cannot know the cluster's certificates and passwords, or "" if it has them."""
-    trusted = {name: host_facts.identity.authorities for name, host_facts in facts.items()}
-    problem = authority.check_machine_is_current(cluster, trusted)
+    trusted_cas_by_host = {name: host_facts.identity.authorities for name, host_facts in facts.items()}
+    problem = authority.check_machine_is_current(cluster, trusted_cas_by_host)
 
     # Only missing secrets are a reason to skip the comparison. Other problems are not: if the hosts are secured and the
     # inventory is not, for example, that is a real difference.
@@ -135,13 +135,13 @@ def _explain_other_release(cluster: Cluster, host: Host, facts: Mapping[str, Fac
 
 def _find_runtime_version(cluster: Cluster, facts: Facts) -> str:
     """Return the version of the bundled runtime that a host uses, or "" if it has none."""
-    link = bundled_release(cluster)
+    link_path = bundled_release(cluster)
     digests = dict(facts.releases)
 
     # `digests` has the SHA-256 of each unpacked release, by path. The symlink leads to a folder that is named
     # VERSION-BUILD, where BUILD is the start of the digest. The symlink and the folder have the same digest.
     for path, digest in digests.items():
-        if digest == digests.get(link) and path.endswith(f"-{digest[:8]}"):
+        if digest == digests.get(link_path) and path.endswith(f"-{digest[:8]}"):
             return posixpath.basename(path).rpartition("-")[0]
     return ""
 
@@ -193,7 +193,7 @@ class _FileSelector:
         differences = (
             f"{self._names[result.resource]} ({_describe_difference(result)})"
             for result in results
-            if result.status is Status.PENDING
+            if result.status is Status.PENDING  # a real run would change it
         )
 
         omission = ""

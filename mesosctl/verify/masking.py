@@ -43,7 +43,7 @@ class ReportMask:
             if text[start:end] not in self._pieces:
                 continue
             if spans and start <= spans[-1][1]:
-                spans[-1][1] = end
+                spans[-1][1] = end  # extend the previous span
             else:
                 spans.append([start, end])
 
@@ -82,15 +82,16 @@ class ReportMask:
         # Returning None makes pytest use its own explanation.
         try:
             masked_left, masked_right = self._mask_value(left), self._mask_value(right)
-            texts = repr(masked_left), repr(masked_right)
-            has_changed = texts != (repr(left), repr(right))
+            left_text, right_text = repr(masked_left), repr(masked_right)
+            has_changed = (left_text, right_text) != (repr(left), repr(right))
         except Exception:  # the user's `__repr__` is broken, or the value contains itself
             return None
 
-        summary = f"{self(texts[0])} {op} {self(texts[1])}"
-        if not has_changed and summary == f"{texts[0]} {op} {texts[1]}":
+        # Mask the texts too, because `_mask_value` can only look inside plain data.
+        summary = f"{self(left_text)} {op} {self(right_text)}"
+        if not has_changed and summary == f"{left_text} {op} {right_text}":
             return None
-        if op == "==" and texts[0] == texts[1]:
+        if op == "==" and left_text == right_text:
             return [summary, "The values differ only in a masked part."]
         if op != "==" or not (_is_plain_data(masked_left) and _is_plain_data(masked_right)):
             return [summary]

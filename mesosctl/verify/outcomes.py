@@ -67,7 +67,7 @@ def get_chapter_title(item: pytest.Item) -> str:
 
 def _read_parameters(item: pytest.Function) -> str:
     """Return the id of a parametrized case without its host, such as `socat`; "" if it has no other parameters."""
-    parameters = item.name.removeprefix(item.originalname)[1:-1]
+    parameters = item.name.removeprefix(item.originalname)[1:-1]  # `test_x[m1-socat]` gives `m1-socat`
     if (host := get_tested_host_name(item)) != WHOLE:
         parameters = parameters.removeprefix(host).removeprefix("-")
     return parameters
@@ -75,7 +75,8 @@ def _read_parameters(item: pytest.Function) -> str:
 
 def read_skip_reason(report: pytest.TestReport | pytest.CollectReport) -> str:
     if isinstance(report.longrepr, tuple):
-        return report.longrepr[2].removeprefix("Skipped: ")
+        _path, _line, reason = report.longrepr
+        return reason.removeprefix("Skipped: ")
     return f"expected to fail: {getattr(report, 'wasxfail', '')}".removesuffix(": ")
 
 

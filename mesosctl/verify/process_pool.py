@@ -61,7 +61,7 @@ def map_forked(items: Sequence[Item], work: Callable[[Item], Found], at_most: in
         while waiting or running:
             while waiting and len(running) < at_most:
                 fork = _Fork(waiting.pop(), work)
-                running[fork.said] = fork
+                running[fork.result_pipe] = fork
             for pipe in wait(list(running)):
                 assert isinstance(pipe, Connection)
                 yield running.pop(pipe).receive_result()
@@ -75,8 +75,7 @@ class _Fork(Generic[Item, Found]):
 
     def __init__(self, item: Item, work: Callable[[Item], Found]) -> None:
         self.item = item
-        # `said` is the parent's end of the pipe, from which the result is read.
-        self.said, child_pipe = FORK.Pipe(duplex=False)
+        self.result_pipe, child_pipe = FORK.Pipe(duplex=False)
         self._process: ForkProcess = FORK.Process(target=_run_in_child, args=(item, work, child_pipe), daemon=True)
         self._process.start()
         child_pipe.close()
@@ -84,7 +83,7 @@ class _Fork(Generic[Item, Found]):
     def receive_result(self) -> Found:
         """Return the process's result, and clean it up. Raises MesosctlError if it has exited without one."""
         try:
-            result: Found = self.said.recv()
+            result: Found = self.result_pipe.recv()
         except EOFError:
             self._process.join()
             raise MesosctlError(f"the process for {self.item} ended with {self._process.exitcode}") from None
@@ -94,7 +93,7 @@ class _Fork(Generic[Item, Found]):
     def terminate(self) -> None:
         self._process.terminate()
         self._process.join()
-        self.said.close()
+        self.result_pipe.close()
 
 
 def _run_in_child(item: Item, work: Callable[[Item], Found], pipe: Connection) -> None:

@@ -149,9 +149,14 @@ class Plugin(Fixtures):
         tell: Callable[[VerifyResult], None],
     ) -> None:
         super().__init__(cluster, selection.hosts, selection.role)
-        self._selection, self._suite, self._parallel, self._tell = selection, suite, parallel, tell
+        self._selection = selection
+        self._suite = suite
+        self._parallel = parallel
+        self._tell = tell
         self._mask = Mask(cluster)
+        """Hides whole secrets in connection errors."""
         self.report_mask = ReportMask(cluster)
+        """Hides secrets, and fragments of them, in what pytest reports."""
         self._stdout = sys.stdout
         """The real standard output. The user's tests print to it, while pytest's own report is discarded."""
 
@@ -288,10 +293,13 @@ class Plugin(Fixtures):
             with wait_for_new_threads():
                 self._file_comparisons = compare_managed_files(self._cluster, compared, parallel=self._parallel)
 
+        def check_place(place: str) -> tuple[VerifyResult, list[CheckOutcome]]:
+            return self._check_place(place, items_by_place[place])
+
         def check_places(places: Sequence[str]) -> list[VerifyResult]:
             at_most = max(1, min(self._parallel, HOSTS_PER_CPU * (os.cpu_count() or 1)))
             results = []
-            for result, outcomes in map_forked(places, lambda it: self._check_place(it, items_by_place[it]), at_most):
+            for result, outcomes in map_forked(places, check_place, at_most):
                 self._check_outcomes += outcomes
                 self._tell(result)
                 results.append(result)

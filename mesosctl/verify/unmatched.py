@@ -17,13 +17,13 @@ def explain_unmatched(item: pytest.Function, cluster: Cluster) -> str:
 
     The options `--limit` and `--role` are ignored here.
     """
-    check = get_scope(item)
-    if check.role and not cluster.with_role(check.role):
-        return f"no host has the role {check.role}"
-    if check.when and not check.when(cluster):
+    scope = get_scope(item)
+    if scope.role and not cluster.with_role(scope.role):
+        return f"no host has the role {scope.role}"
+    if scope.when and not scope.when(cluster):
         return "the condition `when` of its @check is false for this cluster"
 
-    if check.once:
+    if scope.once:
         return ""
     if "node" not in item.fixturenames:
         return "its @check needs once=True, because the test takes neither `host` nor `node`"
@@ -31,6 +31,6 @@ def explain_unmatched(item: pytest.Function, cluster: Cluster) -> str:
     hosts = find_module_hosts(cluster, item)
     if not hosts:
         return "testinfra_hosts is empty"
-    if check.role and not any(host.has(check.role) for host in hosts):
-        return f"no host in testinfra_hosts has the role {check.role}"
+    if scope.role and not any(host.has(scope.role) for host in hosts):
+        return f"no host in testinfra_hosts has the role {scope.role}"
     return ""
