@@ -1,8 +1,10 @@
 """The checks of `mesosctl check` for what connects a host to others: time, DNS names, ports and package sources.
 
-Each check gets a `HostView`, which has the host's inventory entry and the facts that all hosts have reported. It yields
-results that are OK, warnings or errors. The hosts have already tried the lookups and connections while their facts were
-gathered.
+Each check gets a `HostView`, which has the host's settings, its own `facts`, and the facts of `everyone` who answered.
+It yields results that are OK, warnings or errors. The hosts have already tried the lookups and connections while their
+facts were gathered.
+
+A host counts as installed if `facts.enabled` lists any service that mesosctl has enabled there.
 """
 
 from __future__ import annotations
@@ -76,6 +78,7 @@ def _find_wrong_names(view: HostView) -> Iterator[Problem]:
     descriptions = [f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong]
     fix = "remove the earlier line in /etc/hosts, or correct the DNS entry"
     has_right_lines = all(host.address in resolved[host.name] for host in wrong)
+    # `hosts_file` means that mesosctl manages /etc/hosts, and `has_line` that it writes a line there for that host.
     if view.cluster.hosts_file and not has_right_lines and any(map(has_line, wrong)):
         fix = f"`mesosctl check --fix` adds the cluster's names to /etc/hosts; {fix}"
     yield view.warning("names", _format_first_few(descriptions), fix)
@@ -84,8 +87,8 @@ def _find_wrong_names(view: HostView) -> Iterator[Problem]:
 def _find_unresolved_names(view: HostView) -> Iterator[Problem]:
     """Yield a result for the cluster's host names that this host cannot resolve, now or after its next boot.
 
-    That is fine if `bootstrap` has yet to add them to /etc/hosts. It is an error if mesosctl does not manage that file,
-    if the names must come from DNS, or if they have disappeared from the file.
+    An unresolved name is fine if `bootstrap` has yet to add it to /etc/hosts. It is an error if mesosctl does not
+    manage that file, if the name must come from DNS, or if the name has disappeared from the file.
     """
     unresolved = [
         name for name, addresses in view.facts.names.items() if not addresses and _has_known_address(view, name)
@@ -124,7 +127,7 @@ def _has_known_address(view: HostView, name: str) -> bool:
 def _is_installed(view: HostView, name: str) -> bool:
     """Whether bootstrap has already written the name into this host's /etc/hosts.
 
-    That is so if both hosts have enabled services, because bootstrap writes the file first.
+    That is so if both hosts are installed, because bootstrap writes the file before it enables any service.
     """
     return bool(view.facts.enabled and name in view.everyone and view.everyone[name].enabled)
 
@@ -186,7 +189,7 @@ def _check_connections(view: HostView) -> Iterator[Problem]:
             # That host did not answer mesosctl either, so a firewall is not the likely cause.
             continue
         if port.program == "sshd" and start_scripts.find_blocking_sshd_setting(view.cluster, view.everyone[other.name]):
-            # Only the start scripts would use this connection, and they could not log in anyway.
+            # Only Mesos' start scripts would use this SSH connection, and sshd would refuse their login anyway.
             continue
         if outcome in ("silent", "unreachable"):
             unanswered.append((other, port))

@@ -1,7 +1,7 @@
 """The checks of `mesosctl check` for the outbound HTTP proxy that the inventory declares.
 
-They report whether the proxy accepts each host's test request and credentials, and whether some other file on the host
-overrides mesosctl's proxy settings for a tool.
+They report whether the proxy accepts each host's test request ("trial") and credentials, and whether some other file on
+the host overrides mesosctl's proxy settings for a tool.
 """
 
 from __future__ import annotations
@@ -33,6 +33,7 @@ def check_proxy(view: HostView) -> Iterator[Problem]:
     for trial in facts.trials:
         if trial.result is TrialResult.REFUSED:
             yield view.error("proxy", trial.message, trial.fix)
+        # FORBIDDEN is fine, because it only means that the proxy forbids the made-up address of the test.
         elif trial.result in (TrialResult.ACCEPTED, TrialResult.FORBIDDEN):
             yield view.ok("proxy", trial.message)
         else:

@@ -27,7 +27,8 @@ STAGE = Stage("repair", "Repairs by check --fix", ())
 def plan_repairs(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[Problem]) -> Step | None:
     """Return a step that repairs as many of the findings as possible, or None if there is nothing to repair.
 
-    `facts` is keyed by host name. Hosts without facts are not repaired.
+    The findings are the results of the check, and a step gives the engine the resources for each host. `facts` is keyed
+    by host name. Hosts without facts are not repaired.
     """
     repairs: dict[str, list[Resource]] = {}
     for finding in findings:
@@ -48,7 +49,7 @@ def plan_repairs(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterabl
 
 
 def _install_python(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resource that installs the runtime's Python, if the host's OS has a package for it."""
+    """Return the resource that installs the Python for mesosctl's own Mesos, if the host's OS has a package for it."""
     python = choose_python(facts)
     if not facts.package_manager or not python or not python.package:
         return []
@@ -92,4 +93,4 @@ _REPAIRS: Mapping[str, Callable[[Cluster, Host, Facts], list[Resource]]] = {
     "names": _update_hosts_file,
     "selinux": _set_selinux_mode,
 }
-"""The repair for each id of a check. A test compares these ids with the advice that is declared for the problems."""
+"""The repair for each id of a check. A test checks that these ids agree with the advice given for the problems."""

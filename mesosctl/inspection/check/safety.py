@@ -24,8 +24,8 @@ def check_bootstrap_safety(
     """Yield a finding for each host that a refusal concerns, and an OK finding for each other host.
 
     A refusal that concerns the whole cluster yields one finding, and then no host is reported as OK. `others` are the
-    findings of the other checks; errors among them are not repeated. `unchecked` has the facts of hosts that are not
-    being checked themselves.
+    findings of the other checks; errors among them are not repeated. `unchecked` has the facts of servers that are not
+    being checked themselves, but that the safety checks need.
     """
     reported_errors = {
         (resolve_alias(finding.id), finding.hosts) for finding in others if finding.severity is Severity.ERROR

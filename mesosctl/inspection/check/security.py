@@ -1,8 +1,10 @@
-"""The part of `mesosctl check` that looks for weaknesses in a secured cluster (one with TLS and logins).
+"""The part of `mesosctl check` that looks for weaknesses in a secured cluster (one with TLS and passwords).
 
 It asks what a hostile app, agent or framework could do. There are three checks: keys of the inventory's `hardening`
-section that are off, hosts that run tasks next to servers, and credentials that agent hosts should not have. Each
-weakness, or *gap*, is a warning with a fix.
+section that are off, hosts that run tasks next to servers (ZooKeeper, a master or Marathon), and credentials that agent
+hosts should not have. Each weakness, or *gap*, is a warning with a fix.
+
+`cluster.can(...)` tells whether the installed distribution of Mesos has a feature.
 """
 
 from __future__ import annotations
@@ -22,6 +24,9 @@ from mesosctl.tasks.mesos import logins
 _WIDTH = 60
 """The most characters that a list of names takes in a message."""
 _OWNERS = "Persistent volumes follow their app's account; `mesosctl plan` names the apps that write to a hostPath"
+"""Added to advice that changes the Unix account of tasks, because existing files have the old owner."""
+
+# Each of these makes a warning of one check, from a message and a fix.
 _hardening_gap = partial(Problem, "hardening-keys", (), severity=Severity.WARNING)
 _mixed_roles = partial(Problem, "mixed-roles", (), severity=Severity.WARNING)
 _exposed_secret = partial(Problem, "agent-secrets", (), severity=Severity.WARNING)
@@ -53,7 +58,7 @@ def _advise_opt_in(key: str, value: str = "true") -> str:
 
 
 def _advise_opt_in_with_task_user(hardening: Hardening, key: str) -> str:
-    """Return the advice to set a key that depends on `task_user`, and mention that key if it is missing."""
+    """Return the advice to set a key that depends on `task_user`, and mention `task_user` if it is not set."""
     return _advise_opt_in(key) if hardening.task_user else f"{_advise_opt_in(key)}; it needs `task_user`"
 
 
@@ -88,6 +93,7 @@ def _check_administrators(cluster: Cluster) -> Iterator[Problem]:
     """Yield a gap if the inventory declares Mesos credentials, but does not say which belong to administrators."""
     authentication = cluster.mesos.authentication
     if cluster.hardening.admin_credentials is None and authentication:
+        # mesosctl's own credential, OPERATOR, has to be an administrator's.
         admins = [
             name
             for name in authentication.credentials
@@ -149,11 +155,13 @@ def _check_mixed_hosts(cluster: Cluster) -> Iterator[Problem]:
 def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a warning for each way in which an agent's host holds, or once held, more than its own credential.
 
-    The cases are a credential that all agents share, and servers' passwords that have not been rotated since.
+    One way is a credential that all agents share. The other is a password of the servers that an agent's host once had,
+    and that has not been rotated since.
     """
     if not cluster.vault or not cluster.with_role(Role.AGENT):
         return
 
+    # Only mesosctl's own Mesos supports separate logins.
     if not logins.are_used(cluster):
         yield _exposed_secret(
             "agents of Apache Mesos share one credential, and store the administrators' passwords in clear text",

@@ -1,7 +1,7 @@
 """The part of `mesosctl check` that tests whether Mesos' start scripts could log in to a host.
 
-Scripts such as mesos-start-cluster.sh, which the install guide uses, connect from a master to every host as root, with
-an SSH key that the cluster's nodes share. mesosctl itself does not need this login, so a problem is only a warning.
+Scripts such as mesos-start-cluster.sh connect from a master to every host as root, with an SSH key that is called the
+"nodes' key". mesosctl itself does not need this login, so a problem is only a warning.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The part of `mesosctl check` that reports which connections to ZooKeeper are encrypted.
 
-It applies only to a secured cluster (one with TLS and logins). If some connections are not encrypted, the finding says
-why, and what to do about it.
+It applies only to a secured cluster (one with TLS and passwords). If some connections are not encrypted, the finding
+says why, and what to do about it.
 """
 
 from __future__ import annotations

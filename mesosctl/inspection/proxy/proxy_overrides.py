@@ -1,7 +1,8 @@
 """Finds *overrides*: settings on a host that take precedence over mesosctl's proxy settings, and differ from them.
 
-One shell program reads the configuration files of the tools (apt, git, Docker, Maven and others). Variables can be set
-anywhere, so a second one reads the real environment of a login shell, an SSH command and a systemd unit.
+One shell script reads the configuration files of the tools (apt, git, Docker, Maven and others). Environment variables
+can be set anywhere, so a second script reads the real environment of a login shell, an SSH command and a systemd unit.
+The inventory calls these variables the tool `profile`.
 
 A file with an override belongs to the operator, so it is reported and never changed. Credentials in it are compared,
 but never shown.
@@ -70,8 +71,10 @@ def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environm
 def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
     """Return the settings in a host's answer that differ from the declared proxy, at most one for each file.
 
-    Those from configuration files come first. A variable follows only if its file has not been reported already.
+    The settings from configuration files come first. An environment variable follows only if the file that sets it has
+    not been reported already.
     """
+    # "any" is for git, whose one setting applies to all schemes.
     declared = {"http": proxy.http, "https": proxy.https, "ftp": proxy.ftp, "any": proxy.https or proxy.http}
 
     overrides = []
@@ -108,6 +111,7 @@ def _parse_settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
     if kind == "apt":
         yield from APT.findall(text)
     elif kind == "git":
+        # The lines have the form `http.proxy VALUE`, and the last one counts.
         yield "any", text.splitlines()[-1].partition(" ")[2]
     elif kind == "daemon.json":
         yield from _parse_daemon_json(text)
@@ -157,9 +161,7 @@ def _describe_difference(value: str, expected: str) -> str:
 
 
 def _make_environment_override(kind: str, path: str, variable: str, difference: str) -> ProxyOverride:
-    """Return the override for a variable in an environment. `path` is the file that sets it, or "" if none was
-    found.
-    """
+    """Return the override for a variable in an environment. `path` is the file that sets it, or "" if unknown."""
     source = path or f"the variable {variable}"
     message = f"{source} overrides the inventory's proxy for {ENVIRONMENTS[kind]}: it sets {difference}"
 

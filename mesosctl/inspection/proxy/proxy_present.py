@@ -1,8 +1,7 @@
 """Parses the proxy settings that mesosctl last wrote to a host.
 
-Before a run replaces these settings, `operations/proxy_gate.py` compares them with the inventory's. The input is
-`ProxyFiles.settings` from the host's facts: the lines of mesosctl's files that contain a proxy's address, or the
-no_proxy list.
+Before mesosctl replaces these settings, `operations/proxy_gate.py` compares them with the inventory's. The input,
+`text`, is reported by the host: the lines of mesosctl's files that contain a proxy's address or the no_proxy list.
 """
 
 from __future__ import annotations

@@ -1,8 +1,10 @@
 """Finds out which proxy the running Mesos agents and their tasks really use.
 
 A process keeps the environment with which it was started. After the proxy has changed, agents and tasks may therefore
-still have the old variables. This module compares an agent's variables with the inventory, and a task's with those that
-its agent would give it now. A task is *outdated* if a restart would change its variables.
+still have the old variables. This module compares an agent's variables with the inventory, and a task's variables with
+those that its agent would give it now. A task is *outdated* if a restart would change its variables.
+
+A parameter called `running` is the `AgentProxy` of the task's running agent.
 """
 
 from __future__ import annotations

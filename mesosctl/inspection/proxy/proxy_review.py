@@ -1,8 +1,8 @@
 """Collects the results of `mesosctl proxy show` and `mesosctl proxy test`, and decides whether they pass.
 
 `SettingsReview` is the result of `proxy show`, and `RoutesReview` that of `proxy test`. Both are filled in step by
-step, so that an interrupted run still has something to show. An *override* is a setting on a host that takes precedence
-over mesosctl's and differs from it.
+step, so that an interrupted command still has something to show. An *override* is a setting on a host that takes
+precedence over mesosctl's and differs from it.
 """
 
 from __future__ import annotations

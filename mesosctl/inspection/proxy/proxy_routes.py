@@ -1,8 +1,11 @@
-"""Finds out whether each program on the hosts reaches an address directly or through the proxy, for `proxy test`.
+"""Finds out whether each program on the hosts reaches a URL directly or through the proxy, for `proxy test`.
 
 A *probe* (`RouteProbe` in `tasks/proxy/tool.py`) is the shell code that runs one program, such as curl or apt, without
-a network. The program fails, and its error message shows which server it tried to reach. If that is not the host of the
-address, it is a proxy. The result is a `Route`, which also has the way that the inventory declares.
+a network. The program fails, and its error message shows which server it tried to reach. If that is not the host in the
+tested URL (the *address*), it is a proxy.
+
+A `Way` is "direct" or "through the proxy". Each result is a `Route`, which has both the way that the program took and
+the way that the inventory declares.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ EXTERNAL = ("http://example.com/", "https://example.com/")
 PORTS = {"http": 80, "https": 443, "git": 9418}
 
 PROXY = re.compile(r"(?:Could not resolve proxy:|Failed to connect to \S+ over proxy) (?P<host>\S+)")
-"""Messages of libcurl that name the proxy. In 8.23, the address before `over proxy` may be the target's."""
+"""Messages of libcurl that name the proxy. In libcurl 8.23, the address before `over proxy` may be the target's."""
 NAMED = (
     re.compile(r"Could not resolve host: (?P<host>\S+)"),
     re.compile(r"Failed to connect to (?P<host>\S+)(?: port |:)(?P<port>\d+)\b(?!:)"),
@@ -74,10 +77,11 @@ class Route:
 
 
 def list_default_addresses(cluster: Cluster) -> list[str]:
-    """Return the addresses to test by default: an external one, each entry of no_proxy, and each node."""
+    """Return the addresses to test by default: the external ones, each entry of no_proxy, and each host."""
     exceptions = cluster.proxy.no_proxy
     names = [name for name in exceptions.hosts if "*" not in name]
     names += [f"www.{domain}" for domain in exceptions.domains]
+    # A network is represented by its first host address.
     networks = (ipaddress.ip_network(cidr, strict=False) for cidr in exceptions.cidrs)
     names += [str(next(network.hosts(), network.network_address)) for network in networks]
     names += [name for host in cluster.hosts for name in host.names_in_cluster]
@@ -122,7 +126,11 @@ def build_program(web: Sequence[str], git: Sequence[str]) -> str:
 
 
 def _build_main_lines(probes: Sequence[RouteProbe]) -> list[str]:
-    """Return the end of the program: it reports which programs are installed, and then starts their probes."""
+    """Return the end of the shell program: it reports which programs are installed, and then starts their probes.
+
+    The shell function `has` tests whether a command is installed, `beside` runs a function in the background, and
+    `tell` reports a value. A probe that has no `call` statement defines the function `try_COMMAND` instead.
+    """
     commands = dict.fromkeys(probe.command for probe in probes if not _has_path(probe))
     commands_without_call = [probe.command for probe in probes if not probe.call]
 
@@ -176,6 +184,7 @@ def read(
 ) -> Iterator[Route]:
     """Yield the routes in a host's answer, each with its declared way."""
     messages: dict[tuple[str, str], list[str]] = {}
+    # Each of these lines has a probe's name, an address, and one line of the program's output.
     for line in answer.all("saw"):
         name, address, text = [*line.split(" ", 2), ""][:3]
         messages.setdefault((name, address), []).append(text)
@@ -188,7 +197,7 @@ def read(
             if probe.find_proxy:
                 way, via = _classify_proxy(probe.find_proxy(answer, address))
             else:
-                # The messages about git:// addresses come from git too, and carry its name.
+                # The probe named `git://` runs git too, so its messages are reported under `git`.
                 way, via = infer_way(address, messages.get((probe.name.removesuffix("://"), address), []))
 
             declared = find_declared_way(cluster, host, probe.name, address)
@@ -207,6 +216,7 @@ def find_declared_way(cluster: Cluster, host: Host, probe_name: str, address: st
     proxy, parts = cluster.proxy, urlsplit(address)
     if no_proxy.covers(cluster, parts.hostname or ""):
         return Way.DIRECT
+    # The built-in exceptions, such as the cloud's metadata address, are binding only for some programs.
     if no_proxy.is_built_in(cluster, parts.hostname or ""):
         return Way.DIRECT if probe.obeys_built_in_exceptions else None
 
@@ -219,7 +229,9 @@ def _find_probe(name: str) -> tuple[ProxyTool, RouteProbe]:
 
 
 def _classify_proxy(proxy: str | None) -> tuple[Way, str]:
-    """Return the way and the proxy for a result of `RouteProbe.find_proxy`."""
+    """Return the way and the proxy for a result of `RouteProbe.find_proxy`: a proxy, "" for none, or None if
+    unknown.
+    """
     if proxy is None:
         return Way.UNKNOWN, ""
     return (Way.PROXY if proxy else Way.DIRECT), proxy

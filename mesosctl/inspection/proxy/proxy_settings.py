@@ -34,7 +34,7 @@ class ToolSetting:
     declared: str
     """The declared value, "" if none is declared."""
     waits_for_restart: bool = False
-    """Whether the tool's file is correct, and the running tool merely has an older list of the cluster's nodes."""
+    """Whether the tool's file is correct, and the running tool merely has an older list of the cluster's hosts."""
 
     @property
     def as_declared(self) -> bool:
@@ -42,7 +42,10 @@ class ToolSetting:
 
 
 def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSetting]]:
-    """Return the settings on each host of a run. Those of programs that are not installed are left out."""
+    """Return the settings on each host of a run, except those of programs that are not installed.
+
+    `agents` has the proxy variables of the running Mesos agents, which are added to their hosts' settings.
+    """
     text = build_program()
     answers = ask(
         run, "proxy show", lambda host: text + render_script("facts/proxy.sh", proxy_facts.variables(run.cluster, host))
@@ -68,6 +71,7 @@ def build_program() -> str:
 
 def read(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSetting]:
     """Return the settings in a host's answer, each with its declared value."""
+    # The proxy settings in mesosctl's own files on the host.
     files = proxy_facts.read(answer)
     installed = {name for name, _ in answer.pairs("tool")}
 
@@ -89,6 +93,7 @@ def _parse_present_settings(reader: SettingsReader, answer: PrintedValues) -> di
     """Return the values that a host has reported for one program, by key."""
     present = {}
     for line in answer.all("setting"):
+        # The value may be missing.
         name, key, value = [*line.split(" ", 2), ""][:3]
         if name == reader.name:
             present[key] = value.strip()
@@ -116,7 +121,7 @@ def _compare_settings(
 
 
 def _normalize_value(value: str, *, is_unordered: bool) -> str:
-    """Remove the differences that mean nothing: how a program hides a login, and the order of a list."""
+    """Remove the differences that mean nothing: how a program hides credentials, and the order of a list."""
     value = re.sub(r"//[^/@\s]*@", f"//{HIDDEN}@", value)
     return " ".join(sorted(value.split())) if is_unordered else value
 
@@ -132,14 +137,16 @@ def _compare_agent_settings(cluster: Cluster, running: AgentProxy) -> Iterator[T
 
         for key in dict.fromkeys([*declared, *present]):
             value, expected = _hide_login(present.get(key, "")), _hide_login(declared.get(key, ""))
+            # The values look equal once their credentials are hidden, so say that the credentials differ.
             if value == expected and present.get(key) != declared.get(key):
                 value += " (another login)"
             yield ToolSetting(tool=tool, key=key, value=value, declared=expected)
 
 
 def _hide_login(address: str) -> str:
-    """Return an address with `***` for its login.
+    """Return an address with `***` in place of its user name and password.
 
-    A password that was written by hand may have any character, and the address may lack its scheme.
+    Everything before the last `@` is hidden, because a password that was written by hand may have any character. The
+    address may also lack its scheme.
     """
     return re.sub(r"^(\w+://)?.*@", rf"\1{HIDDEN}@", address)

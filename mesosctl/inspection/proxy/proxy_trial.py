@@ -23,7 +23,7 @@ from mesosctl.tasks.common.proxy_url import format_login
 TARGET = "mesosctl.invalid"
 SECONDS = 15
 DOWNLOAD_FAILURES = ("package-download", "package-unknown")
-"""The ids of the failures that may really be caused by a proxy that refuses the credentials."""
+"""The ids of those failures of a package installation that may really be due to a proxy refusing the credentials."""
 ADD_LOGIN = (
     "add the login to the inventory, as in: proxy: {http: URL, https: URL, username: NAME, password: env:VARIABLE}"
 )
