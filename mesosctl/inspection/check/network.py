@@ -71,6 +71,7 @@ def _find_wrong_names(view: HostView) -> Iterator[Problem]:
     """Yield a warning if the host resolves other hosts' names to addresses that differ from the inventory's."""
     resolved = view.facts.names
     others = [view.cluster.host(name) for name, addresses in resolved.items() if addresses and name != view.host.name]
+    # Programs use the first of the addresses to which a name resolves.
     wrong = [host for host in others if is_address(host.address) and host.address != resolved[host.name][0]]
     if not wrong:
         return
@@ -180,7 +181,9 @@ def _check_connections(view: HostView) -> Iterator[Problem]:
     does not count if `bootstrap` will open the port in a managed firewall.
     """
     port_probes = view.facts.port_probes
-    reached, refused, unanswered = 0, [], []
+    reached = 0
+    refused: list[tuple[Host, Port]] = []
+    unanswered: list[tuple[Host, Port]] = []
     for other, port in list_outgoing_connections(view.cluster, view.host):
         outcome = port_probes.get((other.address, port.number))
         if outcome == "open":
@@ -197,7 +200,8 @@ def _check_connections(view: HostView) -> Iterator[Problem]:
             refused.append((other, port))
 
     unopened = _find_ports_bootstrap_opens(view, [*unanswered, *refused])
-    unanswered, refused = ([call for call in blocked if call not in unopened] for blocked in (unanswered, refused))
+    unanswered = [target for target in unanswered if target not in unopened]
+    refused = [target for target in refused if target not in unopened]
 
     if unanswered:
         yield view.error(
@@ -218,7 +222,7 @@ def _check_connections(view: HostView) -> Iterator[Problem]:
 
 def _find_ports_bootstrap_opens(view: HostView, blocked: list[tuple[Host, Port]]) -> list[tuple[Host, Port]]:
     """Return those of the blocked ports for which `bootstrap` has yet to add a rule to a managed firewall."""
-    spans: dict[str, set[str]] = {}
+    spans: dict[str, set[str]] = {}  # the ports and port ranges that lack a rule, by host name
     for other, _ in blocked:
         if other.name not in spans:
             facts = view.everyone[other.name]
@@ -244,7 +248,7 @@ def _format_blocked_ports(blocked: list[tuple[Host, Port]]) -> str:
 def listens_for_others(facts: Facts, port: int) -> bool:
     """Whether a program on a host listens on this port at an address other than loopback."""
     addresses = (listener.address.partition("%")[0] for listener in facts.listeners if listener.port == port)
-    return not all(map(is_loopback, addresses))
+    return any(not is_loopback(address) for address in addresses)
 
 
 def _check_package_sources(view: HostView) -> Iterator[Problem]:
@@ -276,7 +280,7 @@ def _check_package_sources(view: HostView) -> Iterator[Problem]:
             "package-source", "the host has no package sources", "add the distribution's package sources, or a mirror"
         )
     elif not failed and not unoffered:
-        servers = sorted({address.split("/")[2] for address in sources})
+        servers = sorted({address.split("/")[2] for address in sources})  # the HOST of SCHEME://HOST/PATH
         yield view.ok("package-source", f"{', '.join(servers)} reached {way}")
 
 

@@ -43,7 +43,7 @@ def plan_repairs(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterabl
     # Installing a package through the proxy may need the proxy's CA, so install that first.
     for name, resources in repairs.items():
         if cluster.proxy.ca and any(isinstance(resource, Packages) for resource in resources):
-            resources[:0] = ca.resources(cluster, cluster.host(name), facts[name])
+            repairs[name] = [*ca.resources(cluster, cluster.host(name), facts[name]), *resources]
 
     return Step(STAGE, lambda cluster, host, facts: repairs.get(host.name, []))
 

@@ -36,17 +36,20 @@ def check_bootstrap_safety(
     identity_refusals = identity.find_refusals(cluster, all_facts) or list(
         machines.find_duplicate_machines(cluster, all_facts)
     )
+    # `in_steps` lets the checks assume that ZooKeeper's members would be changed one at a time.
     refusals = identity_refusals or safety_checks.find_refusals(
-        cluster, facts, unchecked or None, in_steps=not unchecked
+        cluster, facts, servers=unchecked or None, in_steps=not unchecked
     )
 
     for refusal in refusals:
         override = f"; to do it anyway: mesosctl bootstrap --accept {refusal.id}" if refusal.may_be_accepted else ""
+        # Make one finding for each host, or a single one without hosts if the whole cluster is concerned.
         host_groups: list[tuple[str, ...]] = [(name,) for name in refusal.hosts]
         for hosts in host_groups or [()]:
             if (refusal.id, hosts) not in reported_errors:
                 yield replace(refusal, hosts=hosts, fix=refusal.fix + override)
 
     if all(refusal.hosts for refusal in refusals):
-        for name in facts.keys() - {name for refusal in refusals for name in refusal.hosts}:
+        refused_hosts = {name for refusal in refusals for name in refusal.hosts}
+        for name in facts.keys() - refused_hosts:
             yield Problem(SAFETY, (name,), "no safety check refuses bootstrap", severity=Severity.OK)

@@ -45,7 +45,8 @@ def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[st
     }
     without_tls: list[str] = []
     for name, server in servers.items():
-        has_zookeeper = server.ours or server.serves
+        has_zookeeper = server.ours or server.serves  # mesosctl has configured a server, or one is running
+        # Servers switch to TLS in phases. Only in the last one do they refuse plain connections from their peers.
         if has_zookeeper and tls.read_configured_phase(server) < TlsPhase.REQUIRED:
             without_tls.append(name)
     if without_tls:
@@ -61,7 +62,8 @@ def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[st
             "data, and it sends that password unencrypted",
             f"keep the traffic to port {port} on a network that you trust",
         )
-    return (
+    message = (
         f"ZooKeeper's servers, Mesos and Marathon use TLS; port {port} also accepts clients without it, such as "
         "frameworks on libmesos, and anyone can see which master leads"
-    ), ""
+    )
+    return message, ""

@@ -21,11 +21,9 @@ def find(run: Run, agents: Mapping[str, AgentProxy]) -> list[Problem]:
     The hosts' facts must include the results of the proxy test (`trials`). `agents` has the settings of the running
     agents, by host name.
     """
-    return (
-        merge_problems([*_find_unreachable_proxies(run), *_find_outdated_agents(run, agents)])
-        if run.cluster.proxy.configured
-        else []
-    )
+    if not run.cluster.proxy.configured:
+        return []
+    return merge_problems([*_find_unreachable_proxies(run), *_find_outdated_agents(run, agents)])
 
 
 def _find_unreachable_proxies(run: Run) -> Iterator[Problem]:

@@ -51,11 +51,11 @@ def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environm
 
     With `with_environments`, it also prints the proxy variables that shells and systemd's units really get.
     """
-    switches = asdict(cluster.proxy.tools)
-    switches["docker"] &= host.has(Role.AGENT)
+    enabled_tools = asdict(cluster.proxy.tools)
+    enabled_tools["docker"] = enabled_tools["docker"] and host.has(Role.AGENT)
     variables = {
         "root": root,
-        "tools": " ".join(name for name, is_on in switches.items() if is_on),
+        "tools": " ".join(name for name, is_on in enabled_tools.items() if is_on),
         "users": " ".join(cluster.proxy.users),
         "profile": shells.PROFILE,
         "apt_conf": package_managers.APT_CONF,
@@ -81,7 +81,7 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
     for line in answer.all("override"):
         kind, content, path = line.split(" ", 2)
         for scheme, value in _parse_settings(kind, base64.b64decode(content)):
-            expected = with_login(proxy, declared.get(scheme.lower()))
+            expected = with_login(proxy, declared.get(scheme.lower()))  # the declared URL with its credentials, or ""
             if expected and _normalize_address(value) != _normalize_address(expected):
                 overrides.append(
                     _make_file_override("docker" if kind == "daemon.json" else kind, path, value, expected)
@@ -90,17 +90,16 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
 
     from_environments: dict[str, ProxyOverride] = {}
     for line in answer.all("environment"):
+        # The path is missing if the host could not find the file that sets the variable.
         kind, content, path = [*line.split(" ", 2), ""][:3]
         name, _, value = base64.b64decode(content).decode(errors="replace").partition("=")
         expected = with_login(proxy, declared.get(name.lower().removesuffix("_proxy")))
-        if (
-            expected
-            and _normalize_address(value) != _normalize_address(expected)
-            and all(path != known.path for known in overrides)
-        ):
-            from_environments.setdefault(
-                path or kind, _make_environment_override(kind, path, name, _describe_difference(value, expected))
-            )
+
+        differs = expected and _normalize_address(value) != _normalize_address(expected)
+        is_reported = any(path == known.path for known in overrides)
+        if differs and not is_reported:
+            override = _make_environment_override(kind, path, name, _describe_difference(value, expected))
+            from_environments.setdefault(path or kind, override)
 
     return [*overrides, *from_environments.values()]
 
@@ -118,9 +117,11 @@ def _parse_settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
     elif kind == "maven":
         yield from _find_maven_overrides(content)
     else:
+        # Ignore comments and aliases.
         lines = (line.partition(" #")[0] for line in text.splitlines() if not re.match(r"\s*(#|;|alias )", line))
-        # Skip values with `$`, because we cannot know what the shell expands them to.
-        yield from (setting for line in lines for setting in VARIABLE.findall(line) if "$" not in setting[1])
+        for line in lines:
+            # Skip values with `$`, because we cannot know what the shell expands them to.
+            yield from ((scheme, value) for scheme, value in VARIABLE.findall(line) if "$" not in value)
 
 
 def _parse_daemon_json(text: str) -> list[tuple[str, str]]:

@@ -20,7 +20,9 @@ _SETTING = re.compile(r"""\b(https?|ftp)(?:_proxy|::Proxy)[=:"' ]+(https?://[^\s
 def has_other_exceptions(cluster: Cluster, text: str) -> bool:
     """Return whether these lines give login shells a no_proxy list that differs from the declared one."""
     present = [line for line in text.splitlines() if line.startswith("export no_proxy=")]
-    return present not in ([], [f"export no_proxy={sh(no_proxy.format_for_environment(cluster))}"])
+    if not present:
+        return False
+    return present != [f"export no_proxy={sh(no_proxy.format_for_environment(cluster))}"]
 
 
 @functools.lru_cache(maxsize=16)  # most hosts have the same settings
@@ -44,5 +46,5 @@ def read(text: str) -> Proxy:
         https=urls.get("https"),
         ftp=urls.get("ftp"),
         username=username or None,
-        password=Secret("the hosts' settings", password) if password else None,
+        password=Secret(reference="the hosts' settings", value=password) if password else None,
     )

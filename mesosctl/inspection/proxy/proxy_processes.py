@@ -66,8 +66,9 @@ def gather(run: Run, *, with_tasks: bool = False) -> dict[str, AgentProxy]:
     # The agent of Apache Mesos does not pass its environment to tasks, so no restart would change a task's proxy.
     with_tasks = with_tasks and run.cluster.can(Capability.CONTAINER_PROXY)
 
-    hosts, text = [host for host in run.alive if host.has(Role.AGENT)], build_program(with_tasks=with_tasks)
-    answers = ask(run, "proxy of the agents", lambda host: text, hosts=hosts)
+    hosts = [host for host in run.alive if host.has(Role.AGENT)]
+    program = build_program(with_tasks=with_tasks)
+    answers = ask(run, "proxy of the agents", lambda host: program, hosts=hosts)
     return {host.name: running for host in hosts if host.name in answers and (running := read(answers[host.name]))}
 
 
@@ -177,28 +178,36 @@ def find_tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]
 
     outdated: list[OutdatedTask] = []
     for host, task, running in suspects:
-        if own_variables is None or (
-            task.app in own_variables and _has_old_proxy(task, running, own_variables[task.app])
-        ):
-            outdated.append(OutdatedTask(app=printable(task.app), task=printable(task.id), host=host))
+        if own_variables is not None:
+            # Skip the task if its app no longer exists, or if it differs only in variables that the app sets itself.
+            if task.app not in own_variables:
+                continue
+            if not _has_old_proxy(task, running, own_variables[task.app]):
+                continue
+        outdated.append(OutdatedTask(app=printable(task.app), task=printable(task.id), host=host))
     return sorted(outdated)
 
 
 def _has_old_proxy(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] = ()) -> bool:
-    """Return whether a task is outdated in other variables than no_proxy and `own_names`."""
-    # Every no_proxy that mesosctl writes contains this DNS zone.
-    set_by_mesosctl = any(no_proxy.ZONES[-1] in variables.get("no_proxy", "") for variables in task.environments)
+    """Return whether a task is outdated in other variables than no_proxy and `own_names`, which its app sets."""
+    set_by_mesosctl = any(map(_has_mesosctl_no_proxy, task.environments))
     if not (running.variables or running.containers or set_by_mesosctl):
         # The agent passes on no proxy, so the task's own command may have set these variables.
         return False
     return _is_outdated(task, running, {*own_names, "no_proxy"})
 
 
+def _has_mesosctl_no_proxy(variables: Variables) -> bool:
+    """Return whether mesosctl has set these variables. Every no_proxy that it writes has the DNS zone of the VIPs."""
+    return no_proxy.ZONES[-1] in variables.get("no_proxy", "")
+
+
 def _fetch_defined_variables(apis: ClusterApis) -> dict[str, set[str]] | None:
     """Return the names of the variables that each app and pod defines, by id, or None if Marathon does not answer."""
     try:
         return {
-            shown.id: _list_defined_variables(shown.spec) for shown in (*apis.marathon.apps(), *apis.marathon.pods())
+            workload.id: _list_defined_variables(workload.spec)
+            for workload in (*apis.marathon.apps(), *apis.marathon.pods())
         }
     except MesosctlError:
         return None
@@ -227,15 +236,17 @@ def _is_outdated(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] 
     variables of its children.
     """
     current = running.containers if task.in_docker else running.variables
-    if task.in_docker and not current and no_proxy.ZONES[-1] not in task.environments[0].get("no_proxy", ""):
+    if task.in_docker and not current and not _has_mesosctl_no_proxy(task.environments[0]):
         # mesosctl has not set the container's variables. They come from its image or its definition.
         return False
 
+    # For a Docker task, an upper-case variable in its definition counts for the lower-case one too.
     ignored = {name.lower() if task.in_docker else name for name in own_names}
-    return all(
-        any(environment.get(name) != current.get(name) for name in {*environment, *current} - ignored)
-        for environment in task.environments
-    )
+
+    def differs(environment: Variables) -> bool:
+        return any(environment.get(name) != current.get(name) for name in {*environment, *current} - ignored)
+
+    return all(map(differs, task.environments))
 
 
 def _list_defined_variables(definition: Spec) -> set[str]:

@@ -71,6 +71,7 @@ class RoutesReview:
 def normalize_test_url(url: str) -> str:
     """Return a URL to test, with `http://` added if it has no scheme. Raises UsageError if it cannot be tested."""
     parts = urlsplit(url if "://" in url else f"http://{url}/")
-    if parts.scheme not in proxy_routes.PORTS or not parts.hostname or any(character.isspace() for character in url):
+    is_known_scheme = parts.scheme in proxy_routes.PORTS
+    if not is_known_scheme or not parts.hostname or any(character.isspace() for character in url):
         raise UsageError(f"{url} cannot be tested", fix="use http://, https:// or git:// and a host")
     return parts.geturl()

@@ -176,7 +176,7 @@ def _find_installed(answer: PrintedValues) -> frozenset[str]:
     The host reports a probe's command, or the probe's name if the command is a path.
     """
     reported = {word for word, _ in answer.pairs("tool")}
-    return frozenset(probe.name for probe in list_probes() if reported & {probe.command, probe.name})
+    return frozenset(probe.name for probe in list_probes() if probe.command in reported or probe.name in reported)
 
 
 def read(
@@ -194,7 +194,7 @@ def read(
         if probe.name not in installed:
             continue
         for address in git if probe.speaks_git else web:
-            if probe.find_proxy:
+            if probe.find_proxy:  # This program is not run. Its proxy follows from its settings.
                 way, via = _classify_proxy(probe.find_proxy(answer, address))
             else:
                 # The probe named `git://` runs git too, so its messages are reported under `git`.
@@ -264,7 +264,7 @@ def _find_stated_way(lines: Sequence[str]) -> tuple[Way, str] | None:
             return Way.DIRECT, ""
         if line.startswith("via "):
             return Way.PROXY, line.removeprefix("via ")
-        if line.startswith("connector"):
+        if line.startswith("connector"):  # Maven's debug output
             via = re.search(r" via (\S+)", line)
             return (Way.PROXY, via[1]) if via else (Way.DIRECT, "")
     return None
@@ -272,8 +272,10 @@ def _find_stated_way(lines: Sequence[str]) -> tuple[Way, str] | None:
 
 def _compare_with_target(target: tuple[str, int], named: Mapping[str, str | None]) -> tuple[Way, str]:
     """Return the way and the proxy, given the server that a message names. Any server but the target is a proxy."""
-    host, port = (named["host"] or "").strip("[]"), int(named.get("port") or 0)
-    if host.lower() == target[0] and port in (0, target[1]):
+    target_host, target_port = target
+    host = (named["host"] or "").strip("[]")
+    port = int(named.get("port") or 0)  # 0 if the message has no port
+    if host.lower() == target_host and port in (0, target_port):
         return Way.DIRECT, ""
     return Way.PROXY, f"{bracket_ipv6(host)}:{port}" if port else host
 

@@ -86,7 +86,7 @@ def read(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSettin
 def _list_readers() -> list[tuple[ProxyTool, SettingsReader]]:
     """Return every reader with its tool, in the order of the output."""
     readers = [(tool, reader) for tool in TOOLS for reader in tool.readers]
-    return sorted(readers, key=lambda pair: pair[1].position)
+    return sorted(readers, key=lambda tool_and_reader: tool_and_reader[1].position)
 
 
 def _parse_present_settings(reader: SettingsReader, answer: PrintedValues) -> dict[str, str]:

@@ -41,12 +41,17 @@ def gather(run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = 
     if not proxy.configured:
         return {}
 
-    hosts, text = run.alive if hosts is None else hosts, build_program(proxy)
+    if hosts is None:
+        hosts = run.alive
+    program = build_program(proxy)
+
     trials: dict[str, list[ProxyTrial]] = {}
-    for batch in (hosts[:1], hosts[1:]):
-        if not any(map(find_refused_login, trials.values())):
-            answers = ask(run, "proxy trial", lambda host: text, hosts=batch)
-            trials |= {host.name: read(proxy, answers[host.name]) for host in batch if host.name in answers}
+    first_host, other_hosts = hosts[:1], hosts[1:]
+    for batch in (first_host, other_hosts):
+        if any(map(find_refused_login, trials.values())):
+            break
+        answers = ask(run, "proxy trial", lambda host: program, hosts=batch)
+        trials |= {host.name: read(proxy, answers[host.name]) for host in batch if host.name in answers}
     return trials
 
 
@@ -74,7 +79,8 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
 
     If a proxy got two requests, the result that comes first in `TrialResult` counts.
     """
-    urls, order = _list_distinct_urls(proxy), list(TrialResult)
+    urls = _list_distinct_urls(proxy)
+    order = list(TrialResult)
     by_proxy: dict[str, list[ProxyTrial]] = {}
     for number, outcome in answer.pairs("trial"):
         status, _, detail = outcome.partition(" ")
@@ -97,7 +103,12 @@ def _build_requests(proxy: Proxy, url: ProxyUrl) -> list[str]:
 
     plain = f"GET http://{TARGET}/ HTTP/1.1\r\nHost: {TARGET}\r\n{headers}\r\n"
     tunnel = f"CONNECT {TARGET}:443 HTTP/1.1\r\nHost: {TARGET}:443\r\n{headers}\r\n"
-    return [request for request, uses in ((plain, (proxy.http, proxy.ftp)), (tunnel, (proxy.https,))) if url in uses]
+    requests: list[str] = []
+    if url in (proxy.http, proxy.ftp):
+        requests.append(plain)
+    if url == proxy.https:
+        requests.append(tunnel)
+    return requests
 
 
 def _interpret_status(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> ProxyTrial:
