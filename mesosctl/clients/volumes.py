@@ -25,13 +25,16 @@ Connect = Callable[[str], HttpServer]
 """A function that connects to the agent at a URL with the operator's credentials. Several threads may call it."""
 
 PARALLEL = 32
+"""How many agents are asked at the same time."""
 _UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 _MARATHON_TASK = re.compile(rf"(.+?)\.(?:instance-|marathon-)?{_UUID}(?:\..+)?")
+"""Matches a task id of Marathon. The first group is the app's id, with `_` for each `/`."""
 _MARATHON_VOLUME = re.compile(rf"([^#]+)#.+#{_UUID}", re.DOTALL)
+"""Matches a persistence id of Marathon, `APP#NAME#UUID`. The first group is the app's id in the same form."""
 
 
 class NotFoundOnAgent(MesosctlError):
-    """The agent has no such route, volume or entry."""
+    """The agent has no such route, no such volume, or no such entry in its trash of destroyed volumes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,7 +138,7 @@ def parse_agent_state(host: str, state: Json, work_dir: str) -> AgentReport:
 def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
     """Return the report for a stopped agent, from the facts that were gathered about the files in its work directory.
 
-    Volumes on other disks are missing from it, and so are the sizes and container paths of the volumes.
+    The report lacks the volumes on other disks, and the sizes and container paths of all volumes.
     """
     paths = sorted(map(PurePosixPath, facts.volume_paths), key=lambda path: path.name)
     volumes = (

@@ -21,7 +21,7 @@ def read_states(marathon: MarathonClient) -> dict[str, AppState]:
 def scale(marathon: MarathonClient, app: AppState, instances: int) -> None:
     """Set the number of instances of an app or a pod.
 
-    This overrides a deployment in progress that only scales it, and raises Locked if there is any other.
+    If a deployment of it is in progress, this overrides the deployment if it only scales, and otherwise raises Locked.
     """
     if is_pod(app.spec):
         marathon.update_pod(with_instances(app.spec, instances), force=app.is_scaling)
@@ -32,8 +32,9 @@ def scale(marathon: MarathonClient, app: AppState, instances: int) -> None:
 def retire(marathon: MarathonClient, app: AppState, ids: Sequence[str]) -> None:
     """Kill these instances, and scale down by as many. Raises Locked in the same case as `scale`."""
     if is_pod(app.spec):
-        # Marathon has no call for pods that does both. So it first begins to replace the removed instances, and the
-        # scaling then stops these replacements, which it prefers because they have only just begun to start.
+        # For pods, Marathon has no call that both kills and scales. After the first call, it starts replacements for
+        # the removed instances. Scaling down then stops exactly those replacements, because Marathon prefers to stop
+        # instances that are still starting.
         marathon.remove_pod_instances(app.id, ids)
         scale(marathon, app, app.wanted - len(ids))
     else:

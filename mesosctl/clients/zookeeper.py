@@ -26,7 +26,7 @@ LOGIN = (
 
 
 class ForeignError(MesosctlError):
-    """ZooKeeper refused a request, because the nodes belong to other credentials."""
+    """ZooKeeper refused a request, because its znodes were created with other credentials."""
 
 
 @contextmanager
@@ -65,6 +65,7 @@ def open_session(
     handler.create_connection = dial
     logins = zookeeper_logins(cluster)
 
+    # Give kazoo a logger that prints nothing. Failures are reported as errors below.
     log = logging.getLogger(__name__)
     log.addHandler(logging.NullHandler())
     log.propagate = False

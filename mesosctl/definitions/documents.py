@@ -114,6 +114,7 @@ def _parse_json_or_yaml(text: str, name: str) -> list[Any]:
     try:
         return list(yaml.load_all(text, _Loader))
     except yaml.MarkedYAMLError as error:
+        # A .json file that begins with a `#` comment was parsed as YAML. Report the comment as the real mistake.
         if name.endswith(".json") and start.startswith("#"):
             raise _explain_json_error(json.JSONDecodeError("", text, text.index("#")), name) from None
         raise _explain_yaml_error(error, text, name) from None
@@ -154,7 +155,7 @@ def _explain_json_error(error: json.JSONDecodeError, name: str) -> UsageError:
 def _to_plain_value(value: object, path: str, name: str, *, as_text: bool = False) -> Any:
     """Return a parsed value with every `_Scalar` replaced by a plain value, and with strings as keys.
 
-    With `as_text`, which applies within the fields of `TEXTS`, numbers and booleans become strings. `path` is the
+    With `as_text`, which applies within `STRING_ONLY_FIELDS`, numbers and booleans become strings. `path` is the
     value's place in the document, for messages. Raises UsageError for infinity or NaN, which JSON cannot express.
     """
     if isinstance(value, dict):

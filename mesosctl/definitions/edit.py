@@ -33,9 +33,9 @@ def is_assignment(word: str) -> bool:
 def collect_changed_fields(app: Json, file: str | None, words: Sequence[str]) -> Json:
     """Return the top-level fields of `app` that a definition file and the assignments in `words` change.
 
-    The file is applied first. Each field has its complete new value, even if only a part of it changes. A field that an
-    assignment removes has the value None. Raises UsageError if the file does not define exactly this app, or if an
-    assignment is invalid.
+    `app` is the current definition of an app or a pod. The file is applied first. Each field has its complete new
+    value, even if only a part of it changes. A field that an assignment removes has the value None. Raises UsageError
+    if the file does not define exactly this app, or if an assignment is invalid.
     """
     changes: Json = {}
     if file is not None:
@@ -97,7 +97,10 @@ def _split_key(key: str) -> list[str]:
 
 
 def _parse_value(path: Sequence[str], text: str | None) -> Any:
-    """Parse an assignment's value as JSON if possible. Variables, labels and all that is not JSON stay strings."""
+    """Parse an assignment's value as JSON if possible, and otherwise return it as a string.
+
+    The value of an environment variable or a label always stays a string.
+    """
     if text is None or (len(path) > 1 and path[-2] in TEXTS):
         return text
     try:

@@ -1,8 +1,8 @@
 """Decodes and parses the bytes of a file that defines apps or jobs, and checks it for invisible characters.
 
 Text that was pasted from a web page or a chat often contains no-break or zero-width spaces. They can turn a key into a
-different one, or cause a syntax error that nobody can see. This module points to the character itself, as the reader of
-the inventory does.
+different one, or cause a syntax error that nobody can see. This module reports the position of the character itself. To
+tell whether such a character matters, it compares the text with `as_it_looks(text)`, the text as a person sees it.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from mesosctl.errors import UsageError
 from mesosctl.support.text import as_it_looks, decode_text, find_invisible_characters
 
 _MOST_WARNINGS = 10
-"""The most invisible characters that are reported. A pasted file may have one in every line."""
+"""At most this many invisible characters are reported. A pasted file may have one in every line."""
 _LINE_END = re.compile(r"\r\n?|\n")
 
 
@@ -47,8 +47,8 @@ def parse_file_content(data: bytes, name: str) -> DefinitionText:
     try:
         parsed = parse_documents(text, name)
     except UsageError:
-        # Parse again without the invisible characters. An error that remains is a real one, and is raised here.
-        # Otherwise they were the cause.
+        # Parse again without the invisible characters. If that fails too, the file has a real syntax error, and this
+        # call raises it. Otherwise the invisible characters were the cause.
         parse_documents(as_it_looks(text), name)
         raise invisible_error from None
 
@@ -70,6 +70,8 @@ def _decode_text(data: bytes, name: str) -> str:
     try:
         text = decode_text(data)
     except UnicodeDecodeError as error:
+        # Find the line and column of the first byte that cannot be decoded. It becomes U+FFFD, the replacement
+        # character.
         lines = _LINE_END.split(decode_text(data, "replace").partition("\ufffd")[0])
         where = f"{name}:{len(lines)}:{len(lines[-1]) + 1}"
         raise UsageError("cannot be read: it is not UTF-8 text", where=where, fix="save it as UTF-8") from error
@@ -81,7 +83,10 @@ def _decode_text(data: bytes, name: str) -> str:
 
 
 def _normalize_appearance(value: object) -> object:
-    """Return a form of a document for comparisons, in which invisible characters within string values do not count."""
+    """Return a form of a document in which invisible characters within string values make no difference.
+
+    Strings become lists of words. Other values become their `repr`, so that 1, 1.0 and True differ.
+    """
     if isinstance(value, dict):
         return {key: _normalize_appearance(item) for key, item in value.items()}
     if isinstance(value, list):

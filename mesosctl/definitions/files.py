@@ -2,7 +2,8 @@
 
 A file may contain one object, a list of them, or several YAML documents. An object with `containers` is a pod, and one
 with `apps`, `pods` or `groups` is a group. The output of `app list` and `app show` is accepted too, and so are exports
-of `/v2/apps`, `/v2/pods`, `/v2/pods/::status` and `/v2/groups`: the definitions are extracted from them.
+of `/v2/apps`, `/v2/pods`, `/v2/pods/::status` and `/v2/groups`: the definitions are extracted from them. The read-only
+fields that Marathon adds to an export, such as `tasks` (`ADDED_FIELDS`), are removed.
 
 `load` returns the definitions as they are nested in the file. `Definition.members` flattens a group into single apps,
 pods and groups.
@@ -70,8 +71,8 @@ class Definition:
     def members(self) -> list[Definition]:
         """This definition and everything in it as a flat list, parents first, each with an absolute id.
 
-        The groups in the list are emptied, and have only an empty field `groups`. The caller adds their apps and pods
-        one by one.
+        A group in the list has no contents, because its apps, pods and subgroups are items of their own. It keeps an
+        empty field `groups`, which identifies it as a group.
         """
         return [replace(self, body=body) for body in _flatten_members(self.body, self.kind, ROOT)]
 
@@ -208,7 +209,7 @@ def expand_folders(sources: Sequence[str]) -> Iterator[str]:
 def _strip_added_fields(body: Json, kind: Kind) -> Json:
     """Return a definition without the fields that Marathon adds when it shows one, at any depth. The id stays.
 
-    In particular, Marathon would take a `version` as a request to roll back to that version.
+    Those fields must not be sent back. Marathon would take a `version`, for example, as a request to roll back to it.
     """
     writable = {
         name: value for name, value in _unwrap_pod_status(body).items() if name not in ADDED_FIELDS or name == "id"

@@ -50,8 +50,8 @@ def as_jobs(definitions: Iterable[Definition]) -> list[Definition]:
 def define_one_off_job(*, cmd: str | None, image: str | None, cpus: float, mem: float, group: str | None) -> Json:
     """Return the definition of a job that runs once, with a random id. Marathon removes it some time afterwards.
 
-    `group` is the group to which a user with the right `deploy` is confined. The containers of such a user may not use
-    the host's network, so they get bridge networking.
+    `group` is None unless the user's account is of the kind `deploy`, which is confined to that Marathon group. The
+    containers of such a user may not use the host's network, so they get bridge networking.
     """
     run: Json = {"cpus": cpus, "mem": mem, "disk": 0}
     if cmd:

@@ -15,7 +15,9 @@ from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, secret_name, secret
 from mesosctl.support.text import as_it_looks, decode_text, detect_utf16, find_invisible_characters
 
 _MOST_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
-"""The most input that can still be a valid secret: the longest value as a line of UTF-16, with a byte-order mark."""
+"""The size of the largest input that can be a valid secret: the longest value as a line of UTF-16, with a byte-order
+mark.
+"""
 _KEPT = "It is stored as it is; --raw silences this warning"
 
 
@@ -60,7 +62,7 @@ def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
 def _normalize_value(data: bytes) -> GivenValue:
     """Return a single line of text as clean UTF-8, and anything else unchanged.
 
-    Text gets warnings about what the user probably did not intend. Binary data gets none.
+    For text, the result has warnings about what the user probably did not intend. For binary data it has none.
     """
     try:
         text = decode_text(data)
@@ -69,8 +71,8 @@ def _normalize_value(data: bytes) -> GivenValue:
 
     line = text[:-1].removesuffix("\r") if text.endswith("\n") else text
     if detect_utf16(data) and not (text.isascii() or text.endswith("\n")):
-        # This is probably a binary key that happens to begin like a byte-order mark. Most pairs of bytes decode as
-        # letters in UTF-16.
+        # This is probably a binary key that happens to begin like a byte-order mark. That it could be decoded proves
+        # little, because most pairs of bytes are letters in UTF-16.
         return GivenValue(data)
 
     if _is_printable(line):
@@ -81,6 +83,7 @@ def _normalize_value(data: bytes) -> GivenValue:
 
 
 def _is_printable(line: str) -> bool:
+    """Check whether a line has only printable characters, tabs, and invisible characters such as a no-break space."""
     return as_it_looks(line).replace("\t", " ").isprintable()
 
 

@@ -1,8 +1,8 @@
 """Starts and stops the local development cluster of `mesosctl dev`.
 
-The cluster is three plain processes of the bundled runtime on this machine: a master, an agent and Marathon. It needs
-neither root, Docker nor SSH. Each process runs in its own session, so Ctrl-C reaches only the command, which then stops
-them in order.
+The cluster is three plain processes on this machine: mesosctl's own Mesos master, Mesos agent and Marathon. They are
+called "programs" here. The cluster needs neither root, Docker nor SSH. Each process runs in its own session, so Ctrl-C
+reaches only the command, which then stops the processes in order.
 
 The *record*, `dev/cluster.json` in the user's state folder, lists the processes and their URLs. `mesosctl dev stop`
 reads it, and so do the commands that need Marathon.
@@ -39,7 +39,9 @@ END_SECONDS = 30.0
 POLL_SECONDS = 0.05
 ADDRESS = "127.0.0.1"
 SECRET_KEYS = "secret-keys"
+"""The name of the file with the keys with which Marathon encrypts secrets."""
 EXECUTOR_KEY = "executor.key"
+"""The name of the file with the key with which the agent signs its executors' tokens."""
 PORTS = {"master": 5050, "agent": 5051, "marathon": 8080}
 
 
@@ -100,8 +102,8 @@ def refuse_second_cluster() -> None:
 def start(*, keep: bool) -> DevCluster:
     """Start a cluster, and return it once it can run apps.
 
-    With `keep`, it resumes the state of the last cluster that was started with `keep`. What a crashed cluster has left
-    is cleaned up first. Raises RefusedError if a cluster is already running, and MesosctlError if a program does not
+    With `keep`, it resumes the state of the last cluster that was started with `keep`. The remains of a crashed cluster
+    are cleaned up first. Raises RefusedError if a cluster is already running, and MesosctlError if a program does not
     start.
     """
     refuse_second_cluster()
@@ -184,7 +186,7 @@ def _lock_state_folder() -> AbstractContextManager[None]:
 
 
 def _stop_program(cluster: DevCluster, program: str, signal_number: int) -> bool:
-    """Send a signal to a program and wait for it to exit, or kill it after `END_SECONDS`.
+    """Send a signal to a program and wait for it to exit, or kill it after `STOP_SECONDS`.
 
     Return False if the program had already crashed, or had to be killed.
     """
@@ -315,7 +317,7 @@ def _fetch_json(url: str) -> Mapping[str, object]:
 
 
 def _choose_ports() -> dict[str, int]:
-    """Return the usual port of each program, or a free one if that is taken."""
+    """Return the usual port of each program, or a free port if the usual one is taken."""
     # The sockets stay bound until the end, so that the kernel does not pick the same free port twice.
     ports, listeners = {}, []
     for program, usual in PORTS.items():
