@@ -111,8 +111,8 @@ def request_agent_json(server: HttpServer, host: str, method: str, path: str, bo
     if answer.status != 200:
         reason = answer.body[:500].decode(errors="replace").strip() or f"status {answer.status}"
         fix = "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
-        error = NotFoundOnAgent if answer.status == 404 else MesosctlError
-        raise error(f"the agent refuses {path}: {reason}", where=host, fix=fix if answer.status == 401 else None)
+        error_class = NotFoundOnAgent if answer.status == 404 else MesosctlError
+        raise error_class(f"the agent refuses {path}: {reason}", where=host, fix=fix if answer.status == 401 else None)
 
     try:
         document = answer.json
@@ -148,21 +148,22 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
             id=path.name,
             path=str(path),
             container_path="",
-            role=path.parent.name.replace(" ", "/"),
+            role=path.parent.name.replace(" ", "/"),  # a role's directory has a space for each slash
             megabytes=0.0,
         )
         for path in paths
     )
 
+    # `facts.owners` maps task ids to framework ids, and `facts.frameworks` maps those to names.
     tasks = (
         Task(
             host=host,
-            app=_decode_app_id(_MARATHON_TASK.fullmatch(task)),
-            id=task,
-            framework=facts.frameworks.get(owner, owner),
-            framework_id=owner,
+            app=_decode_app_id(_MARATHON_TASK.fullmatch(task_id)),
+            id=task_id,
+            framework=facts.frameworks.get(framework_id, framework_id),
+            framework_id=framework_id,
         )
-        for task, owner in facts.owners.items()
+        for task_id, framework_id in facts.owners.items()
     )
 
     return AgentReport(host, tuple(volumes), tuple(tasks))
@@ -186,7 +187,8 @@ def _decode_app_id(match: re.Match[str] | None) -> str:
 def _parse_volume(host: str, role: str, resource: Json, work_dir: str) -> Volume:
     """Convert the JSON of a disk resource with a persistent volume, and work out the volume's directory on the host."""
     disk = resource["disk"]
-    persistence_id, source = disk["persistence"]["id"], disk.get("source") or {}
+    persistence_id = disk["persistence"]["id"]
+    source = disk.get("source") or {}
 
     # A volume on a MOUNT disk takes up the whole disk. An absolute root replaces `work_dir` in these paths.
     if mount := (source.get("mount") or {}).get("root"):
@@ -209,7 +211,9 @@ def _parse_volume(host: str, role: str, resource: Json, work_dir: str) -> Volume
 
 def _read_framework_label(resource: Json) -> str:
     """Return the framework id with which Marathon labelled a resource's reservation, or ""."""
-    reservation = (resource.get("reservations") or [resource.get("reservation") or {}])[-1]
+    # The newer format has a stack of reservations, whose last one applies. The older format has a single one.
+    reservations = resource.get("reservations") or [resource.get("reservation") or {}]
+    reservation = reservations[-1]
     labels = (reservation.get("labels") or {}).get("labels") or ()
     return next((label.get("value", "") for label in labels if label.get("key") == "marathon_framework_id"), "")
 

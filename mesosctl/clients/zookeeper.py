@@ -71,7 +71,7 @@ def open_session(
     log.propagate = False
 
     client = KazooClient(
-        hosts=",".join(["127.0.0.1"] * len(servers)),
+        hosts=",".join(["127.0.0.1"] * len(servers)),  # a placeholder for each server; see `dial`
         timeout=30,
         handler=handler,
         default_acl=[*CREATOR_ALL_ACL, *READ_ACL_UNSAFE] if logins else OPEN_ACL_UNSAFE,

@@ -58,15 +58,17 @@ def warn_about_repeated_keys(text: str, name: str) -> list[str]:
 
     The text must be one that `parse_documents` accepts.
     """
-    repeated: list[tuple[str, str]] = []
+    repeated: list[tuple[str, str]] = []  # pairs of a position for the message, and a key
 
     def record_repeats(pairs: list[tuple[str, object]]) -> None:
-        repeated.extend((name, key) for key, count in Counter(key for key, _ in pairs).items() if count > 1)
+        counts = Counter(key for key, _ in pairs)
+        repeated.extend((name, key) for key, count in counts.items() if count > 1)
 
     try:
         json.loads(text, object_pairs_hook=record_repeats)
     except json.JSONDecodeError:
-        keys = (key for root in yaml.compose_all(text, _Loader) for key in _find_repeated_keys(root, set()))
+        # The text is YAML, whose parser also tells the line and column of each key.
+        keys = (key for root in yaml.compose_all(text, _Loader) for key in _find_repeated_keys(root, visited=set()))
         repeated = [(f"{name}:{key.start_mark.line + 1}:{key.start_mark.column + 1}", key.value) for key in keys]
 
     return [
@@ -128,13 +130,15 @@ def _parse_float(text: str) -> _Scalar:
 
 def _explain_yaml_error(error: yaml.MarkedYAMLError, text: str, name: str) -> UsageError:
     """Convert PyYAML's error into a UsageError with the position, and with a fix if the mistake is a common one."""
-    what, mark = f"is not valid YAML: {error.problem or error.context}", error.problem_mark
+    what = f"is not valid YAML: {error.problem or error.context}"
+    mark = error.problem_mark
     if mark is None:
         return UsageError(what, where=name)
 
-    marks = [place for place in (mark, error.context_mark) if place]
-    fix = next((fix for start, fix in _YAML_FIXES.items() for at in marks if text.startswith(start, at.index)), None)
-    return UsageError(what, where=f"{name}:{mark.line + 1}:{mark.column + 1}", fix=fix)
+    # PyYAML marks where it failed, and often also where the construct began. Look for a known mistake at both.
+    indexes = [position.index for position in (mark, error.context_mark) if position]
+    fixes = (fix for mistake, fix in _YAML_FIXES.items() if any(text.startswith(mistake, index) for index in indexes))
+    return UsageError(what, where=f"{name}:{mark.line + 1}:{mark.column + 1}", fix=next(fixes, None))
 
 
 def _explain_json_error(error: json.JSONDecodeError, name: str) -> UsageError:
@@ -146,7 +150,8 @@ def _explain_json_error(error: json.JSONDecodeError, name: str) -> UsageError:
 
     # Look for a trailing comma. Python 3.13 reports the position of the comma, earlier releases that of the bracket.
     before, comma, _ = error.doc[: error.pos + 1].rpartition(",")
-    if comma and error.doc[len(before) + 1 :].lstrip().startswith(("}", "]")):
+    after_comma = error.doc[len(before) + 1 :]
+    if comma and after_comma.lstrip().startswith(("}", "]")):
         return UsageError("is not valid JSON: JSON has no comma after the last item", where=place, fix="remove it")
 
     return UsageError(f"is not valid JSON: {error.msg}", where=place)
@@ -172,7 +177,8 @@ def _to_plain_value(value: object, path: str, name: str, *, as_text: bool = Fals
 
     if isinstance(value, _Scalar):
         # An explicit `null` stays None, so that it omits a variable, as in JSON. An empty value becomes "".
-        if as_text and (value.value is not None or not value.text):
+        is_explicit_null = value.value is None and value.text != ""
+        if as_text and not is_explicit_null:
             return value.text
         if isinstance(value.value, float) and not math.isfinite(value.value):
             raise UsageError(f"{path.lstrip('.')} is {value.text}, but must be a finite number", where=name)

@@ -51,13 +51,15 @@ def collect_changed_fields(app: Json, file: str | None, words: Sequence[str]) ->
     for word in words:
         key, value = _parse_assignment(word) or ("", None)
         path = _split_key(key)
-        if "containers" in app and path[0] in _POD_PATHS:
-            path[:1] = _POD_PATHS[path[0]]
-        if path[0] in ADDED_FIELDS:
-            raise UsageError(f"{path[0]} cannot be changed")
+        is_pod = "containers" in app
+        if is_pod and path[0] in _POD_PATHS:
+            path = [*_POD_PATHS[path[0]], *path[1:]]
 
-        if path[0] not in changes:
-            changes[path[0]] = copy.deepcopy(app.get(path[0]))
+        top_field = path[0]
+        if top_field in ADDED_FIELDS:
+            raise UsageError(f"{top_field} cannot be changed")
+        if top_field not in changes:
+            changes[top_field] = copy.deepcopy(app.get(top_field))
         _set_at_path(changes, path, _parse_value(path, value), key)
     return changes
 
@@ -101,7 +103,8 @@ def _parse_value(path: Sequence[str], text: str | None) -> Any:
 
     The value of an environment variable or a label always stays a string.
     """
-    if text is None or (len(path) > 1 and path[-2] in TEXTS):
+    is_variable_or_label = len(path) > 1 and path[-2] in TEXTS
+    if text is None or is_variable_or_label:
         return text
     try:
         return json.loads(text)
@@ -129,7 +132,10 @@ def _set_at_path(definition: Json, path: Sequence[str], value: Any, key: str) ->
     last = path[-1]
     if isinstance(parent, list):
         index = _parse_index(parent, last, key)
-        parent[index : index + 1] = [] if value is None else [value]
+        if value is None:
+            del parent[index]
+        else:
+            parent[index] = value
     elif value is None and parent is not definition:
         parent.pop(last, None)
     else:

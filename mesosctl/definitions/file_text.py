@@ -38,10 +38,10 @@ def parse_file_content(data: bytes, name: str) -> DefinitionText:
     if not invisible:
         return DefinitionText(parse_documents(text, name), tuple(warn_about_repeated_keys(text, name)))
 
-    (where, problem), *others = [
-        (f"{name}:{place.line}:{place.column}", f"{place.description}; {place.fix}") for place in invisible
-    ]
-    other_problems = [f"{place}: {text}" for place, text in others]
+    # The first character gives the error its position. The others are listed below it.
+    problems = [(f"{name}:{place.line}:{place.column}", f"{place.description}; {place.fix}") for place in invisible]
+    where, problem = problems[0]
+    other_problems = [f"{position}: {message}" for position, message in problems[1:]]
     invisible_error = UsageError("\n".join([problem, *other_problems]), where=where)
 
     try:
@@ -57,10 +57,10 @@ def parse_file_content(data: bytes, name: str) -> DefinitionText:
     return DefinitionText(parsed, (f"{where}: {problem}", *other_problems, *warn_about_repeated_keys(text, name)))
 
 
-def _looks_different(written: list[Any], text: str, name: str) -> bool:
+def _looks_different(parsed: list[Any], text: str, name: str) -> bool:
     """Return whether the parsed documents have other keys, types or words than a person would see in the text."""
     try:
-        return _normalize_appearance(written) != _normalize_appearance(parse_documents(as_it_looks(text), name))
+        return _normalize_appearance(parsed) != _normalize_appearance(parse_documents(as_it_looks(text), name))
     except UsageError:
         return False
 

@@ -65,7 +65,8 @@ class Definition:
         """Whether this is a job, or the output of `job list`. If so, `kind` is meaningless."""
         if "id" not in self.body and isinstance(self.body.get("jobs"), list):
             return True
-        return "run" in self.body and not self.body.keys() & {"cmd", "args", "container", "containers"}
+        has_app_or_pod_fields = bool(self.body.keys() & {"cmd", "args", "container", "containers"})
+        return "run" in self.body and not has_app_or_pod_fields
 
     @property
     def members(self) -> list[Definition]:
@@ -110,12 +111,13 @@ def read(source: str) -> list[Definition]:
     content = parse_file_content(data, name)
     bodies: list[Json] = []
     for document in content.documents:
-        for body in _extract_exported_definitions(document) or (document if isinstance(document, list) else [document]):
+        listed = document if isinstance(document, list) else [document]
+        for body in _extract_exported_definitions(document) or listed:
             if not isinstance(body, dict):
                 raise UsageError(
                     "contains something that is not a definition", where=name, fix="each must be an object"
                 )
-            refuse_foreign(body, name)
+            refuse_foreign(body, name)  # a Kubernetes manifest or a Compose file
             bodies.append(_unwrap_pod_status(body))
 
     if not bodies:
@@ -168,9 +170,9 @@ def list_group_apps(group: Json, base: str = "/") -> list[tuple[str, Json]]:
 
     base = make_absolute(str(group.get("id") or ""), base)
     direct_apps = [(make_absolute(str(app.get("id") or ""), base), app) for app in _filter_objects(group.get("apps"))]
-    return direct_apps + [
-        member for subgroup in _filter_objects(group.get("groups")) for member in list_group_apps(subgroup, base)
-    ]
+    subgroups = _filter_objects(group.get("groups"))
+    nested_apps = [app for subgroup in subgroups for app in list_group_apps(subgroup, base)]
+    return direct_apps + nested_apps
 
 
 def _flatten_members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
@@ -179,10 +181,13 @@ def _flatten_members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
 
     id = make_absolute(str(body.get("id") or ""), base)
     if kind != "group":
-        yield {**({"containers": []} if kind == "pod" else {}), **body, "id": id}
+        # `Definition.kind` recognizes a pod by `containers`, so add that field if a group's pod lacks it.
+        pod_marker: Json = {"containers": []} if kind == "pod" else {}
+        yield {**pod_marker, **body, "id": id}
         return
 
-    yield {**{name: value for name, value in body.items() if name not in CONTENTS}, "id": id, "groups": []}
+    own_fields = {name: value for name, value in body.items() if name not in CONTENTS}
+    yield {**own_fields, "id": id, "groups": []}
     for name, member_kind in CONTENTS.items():
         for member in _filter_objects(body.get(name)):
             yield from _flatten_members(member, member_kind, id)
@@ -238,10 +243,8 @@ def _extract_exported_definitions(document: object) -> list[Json]:
         return []
 
     apps = _filter_objects(document.get("apps")) or _filter_objects([document.get("app")])
-    pods = [
-        _unwrap_pod_status(pod)
-        for pod in _filter_objects(document.get("pods")) or _filter_objects([document.get("pod")])
-    ]
+    pod_statuses = _filter_objects(document.get("pods")) or _filter_objects([document.get("pod")])
+    pods = [_unwrap_pod_status(pod) for pod in pod_statuses]
     if not all("version" in spec and "id" in spec for spec in (*apps, *pods)):
         # This is not an export, but a group whose id is given with --id.
         return []

@@ -40,10 +40,11 @@ def as_jobs(definitions: Iterable[Definition]) -> list[Definition]:
     twice.
     """
     jobs: dict[str, Definition] = {}
-    for job in (job for definition in definitions for job in _extract_jobs(definition)):
-        if job.id in jobs:
-            raise UsageError(f"defines the job {job.id} a second time", where=job.source)
-        jobs[job.id] = job
+    for definition in definitions:
+        for job in _extract_jobs(definition):
+            if job.id in jobs:
+                raise UsageError(f"defines the job {job.id} a second time", where=job.source)
+            jobs[job.id] = job
     return list(jobs.values())
 
 
@@ -64,7 +65,8 @@ def define_one_off_job(*, cmd: str | None, image: str | None, cpus: float, mem: 
 def _extract_jobs(definition: Definition) -> Iterator[Definition]:
     """Yield the normalized job of a definition, or each job if it is the output of `job list`."""
     listed = definition.body.get("jobs")
-    for body in listed if isinstance(listed, list) else [definition.body]:
+    bodies = listed if isinstance(listed, list) else [definition.body]
+    for body in bodies:
         if not isinstance(body, dict) or not isinstance(body.get("id"), str) or "run" not in body:
             fix = "see docs/jobs.md; for apps, use `mesosctl app apply`"
             raise UsageError("is not a job: it needs `id` and `run`", where=definition.source, fix=fix)

@@ -49,7 +49,8 @@ def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
     Raises UsageError if the value is too large, or if it is empty and `raw` is not set.
     """
     data = source.read(_MOST_INPUT_BYTES + 1)
-    value = GivenValue(data) if raw or len(data) > _MOST_INPUT_BYTES else _normalize_value(data)
+    is_too_large = len(data) > _MOST_INPUT_BYTES  # it is refused below
+    value = GivenValue(data) if raw or is_too_large else _normalize_value(data)
 
     if len(value.data) > MAX_SECRET_BYTES:
         what = f"a secret may have at most {MAX_SECRET_BYTES // 1024} KiB"
@@ -77,7 +78,9 @@ def _normalize_value(data: bytes) -> GivenValue:
 
     if _is_printable(line):
         return GivenValue(line.encode(), tuple(_warn_about_invisible_character(line)))
-    if not all(map(_is_printable, text.replace("\r\n", "\n").split("\n"))):
+
+    lines = text.replace("\r\n", "\n").split("\n")
+    if not all(map(_is_printable, lines)):  # binary data
         return GivenValue(data)
     return GivenValue(data, (*_warn_about_file_format(data, text), *_warn_about_invisible_character(text)))
 

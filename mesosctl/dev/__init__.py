@@ -214,7 +214,8 @@ def _kill_orphaned_tasks(cluster: DevCluster) -> None:
     ports = {program: int(url.rpartition(":")[2]) for program, url in cluster.urls.items()}
     arguments = _build_arguments(folder, ports, cluster.docker_socket if cluster.docker else "")["agent"]
     process = _spawn("agent", [*arguments, "--recover=cleanup"], folder)
-    if not wait_until(lambda: not _read_start_time(process), timeout=END_SECONDS, interval=POLL_SECONDS):
+    has_exited = wait_until(lambda: not _read_start_time(process), timeout=END_SECONDS, interval=POLL_SECONDS)
+    if not has_exited:
         _send_signal(process, signal.SIGKILL)
 
 
@@ -321,7 +322,7 @@ def _choose_ports() -> dict[str, int]:
     # The sockets stay bound until the end, so that the kernel does not pick the same free port twice.
     ports, listeners = {}, []
     for program, usual in PORTS.items():
-        for port in (usual, 0):
+        for port in (usual, 0):  # for 0, the kernel picks a free port
             listener = socket.socket()
             listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             listeners.append(listener)
@@ -347,7 +348,11 @@ def _read_start_time(process: int) -> str:
         os.waitpid(process, os.WNOHANG)
 
     try:
-        fields = Path(f"/proc/{process}/stat").read_text(encoding="ascii", errors="replace").rpartition(")")[2].split()
+        stat = Path(f"/proc/{process}/stat").read_text(encoding="ascii", errors="replace")
     except OSError:
         return ""
-    return "" if fields[0] == "Z" else fields[19]
+
+    # Field 2 is the command's name in parentheses, and may contain spaces. So split only what follows, from field 3 on.
+    fields = stat.rpartition(")")[2].split()
+    is_zombie = fields[0] == "Z"
+    return "" if is_zombie else fields[19]
