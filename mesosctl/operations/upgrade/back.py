@@ -2,7 +2,8 @@
 
 The steps themselves are in `steps.py`. Most of this module finds *losses*: features that the cluster uses and the
 previous version does not have, so that the plan can warn about them. Throughout, `lacks` is the set of features that
-the previous version is missing, by their names in `mesosctl/shared/features.txt`.
+the previous version is missing, by their names in `mesosctl/shared/features.txt`. A role that the previous version does
+not know, such as `ingress`, is in that set too.
 """
 
 from __future__ import annotations
@@ -41,19 +42,21 @@ class RollbackPlan(Plan):
     losses: Sequence[str] = ()
     """Warnings about features in use that the previous version lacks, and about credentials that will be reverted."""
     named: Collection[str] = ()
-    """The ids of the apps, pods and jobs that use such a feature."""
+    """The ids of the apps, pods and jobs that use a feature which the previous version lacks."""
 
 
 class Rollback(Operation[RollbackPlan, Outcome]):
     action = "rollback"
 
     def plan(self, context: ClusterReader) -> RollbackPlan:
-        """Plan the rollback of the upgraded hosts. Raises RefusedError if there is no upgrade, or it cannot be
-        undone.
+        """Plan the rollback of the upgraded hosts.
+
+        Raises RefusedError if there is no upgrade, or if it cannot be undone.
         """
         with context.open_run() as run:
             former = upgrade.gather_former_version(run)
         before, status_report = canary.gather_statuses(context)
+        # `former.releases` has an entry for each host that was upgraded.
         if not former.releases:
             if status_report.failed:  # a host that did not answer may be the one that was upgraded
                 return RollbackPlan(pending=False, report=status_report, former=former)
@@ -79,6 +82,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         )
 
     def impact(self, plan: RollbackPlan, context: ClusterReader) -> Impact:
+        # `ends` takes the roles that no host will have any more. The other names in `lacks` match no role.
         return Impact(interrupted=plan.named, ends=plan.former.lacks)
 
     def apply(self, plan: RollbackPlan, context: ClusterWriter) -> Outcome:
@@ -105,15 +109,17 @@ def _build_steps(cluster: Cluster, former: upgrade.Former, statuses: Mapping[str
 
 
 def _find_app_losses(context: ClusterReader, lacks: Collection[str]) -> tuple[list[str], set[str]]:
-    """Return warnings about apps, pods and jobs that use what the previous version lacks, and the ids of those."""
+    """Return warnings about the apps, pods and jobs that use what the previous version lacks, and their ids."""
     cluster = context.cluster
     if not (new_fields.could_lose(lacks) and cluster.with_role(Role.MARATHON)):
         return [], set()
+    # Get the definitions from any Marathon that is running.
     apps = listing.fetch_from_running(context, without=(), with_jobs=True)
     # Only warn, because a rollback must also work while Marathon is down.
     if not apps:
         return ["cannot check whether apps and jobs use what the previous version lacks"], set()
 
+    # The role `names` serves DNS names for apps.
     keeps_names = Role.NAMES not in lacks and bool(cluster.with_role(Role.NAMES))
     casualties = new_fields.find_casualties(apps, lacks, keeps_names=keeps_names)
     losses = [str(group) for group in casualties]
@@ -126,6 +132,7 @@ def _warn_of_unfinished_volume_changes(context: ClusterReader, lacks: Collection
     """Return warnings about volumes that are being moved or resized, which the previous version could not finish."""
     try:
         with context.apis() as apis:
+            # Residents are the instances that have persistent volumes.
             residents = Residents(apis.marathon).list()
     except ResidentsUnsupported:
         # An interrupted rollback has already returned Marathon to the previous version.
@@ -172,8 +179,9 @@ def _warn_of_lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator
 
 
 def _warn_of_reverted_credentials(principals: Collection[str]) -> Iterator[str]:
-    """Yield a warning that the rollback reverts the credentials of these principals, which changed after the
-    upgrade.
+    """Yield a warning that the rollback reverts the credentials of these principals.
+
+    They are the principals whose credentials have changed since the upgrade.
     """
     # The agents' shared credential does not count, because the upgrade itself removes it from the masters' file.
     if names := sorted(set(principals) - {AGENT}):
@@ -226,6 +234,9 @@ def _warn_of_lost_protections(cluster: Cluster) -> Iterator[str]:
 
 
 def _warn_of_ignored_keys(in_use: Mapping[str, object]) -> Iterator[str]:
-    """Yield one warning that lists the inventory keys whose value in `in_use` is set, if there are any."""
+    """Yield one warning that lists the inventory keys which are set, if there are any.
+
+    `in_use` maps each key to its value in the inventory.
+    """
     if keys := [key for key, value in in_use.items() if value]:
         yield f"the previous version lacks {', '.join(keys)}: they will have no effect until the next upgrade"

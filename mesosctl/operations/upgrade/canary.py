@@ -21,7 +21,7 @@ from mesosctl.support.text import host_list
 from mesosctl.tasks.status import HostStatus
 
 SETTLE = 180
-"""Seconds that the services of an upgraded host get to work again. Leaders may change meanwhile."""
+"""How long the services of an upgraded host may take to work again. Leaders may change meanwhile."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,7 +59,7 @@ def roll_out(
     """Apply the upgrade's steps to the canaries, and if they work afterwards, to all selected hosts.
 
     `before` is each host's status before the upgrade. Failed canaries are rolled back, but interrupted ones are not. If
-    all hosts succeed, they are marked as upgraded, and `implicit` records that `bootstrap` did it.
+    all hosts succeed, they are marked as upgraded. With `implicit`, the mark says that `bootstrap` made the upgrade.
     """
     report = None
     if canaries:
@@ -92,7 +92,8 @@ def finalize_earlier(context: ClusterWriter) -> None:
 def merge_canary_report(report: Report, canary_report: Report) -> Report:
     """Return the report of the run on all hosts, with the canaries' results taken from their own run, `canary_report`.
 
-    In the later run, the canaries had nothing left to change.
+    The canaries normally have nothing left to change in the run on all hosts. A canary that did change or fail in that
+    run keeps its result from there.
     """
     unchanged = {name for name, host in report.hosts.items() if not host.failure and not host.count(Status.CHANGED)}
     hosts = report.hosts | {name: host for name, host in canary_report.hosts.items() if name in unchanged}

@@ -1,8 +1,8 @@
 """Interprets `mesosctl upgrade --to VERSION`, and checks that the hosts' package repositories can provide it.
 
 The option chooses a version only for software that comes from OS packages. If the version is fixed elsewhere (by a
-tarball or a pinned package in the inventory, or by mesosctl's own runtime), `--to` must agree with that. A *part* is
-`mesos` or `zookeeper`.
+tarball or a pinned package in the inventory, or by mesosctl's own Mesos), `--to` must agree with the fixed version. A
+*part* is `mesos` or `zookeeper`.
 """
 
 from __future__ import annotations
@@ -25,7 +25,8 @@ def parse_target_versions(cluster: Cluster, words: Sequence[str]) -> dict[str, s
     """Parse the values of `--to`, and return the version to get from package repositories for each part.
 
     A value is `VERSION` (of Mesos), `mesos=VERSION` or `zookeeper=VERSION`. A part whose version is fixed elsewhere is
-    left out. If that is a different version, UsageError is raised, and says what to edit.
+    omitted from the result. If the fixed version differs from the requested one, UsageError is raised, and says what to
+    edit.
     """
     versions: dict[str, str] = {}
     for word in words:
@@ -54,8 +55,8 @@ def parse_target_versions(cluster: Cluster, words: Sequence[str]) -> dict[str, s
 def _needs_mesos_from_repository(cluster: Cluster, version: str) -> bool:
     """Return whether this version of Mesos has to be chosen from the package repositories.
 
-    Return False if the inventory or mesosctl itself already fixes that version. Raises UsageError if it fixes another
-    one, or if mesosctl does not install Mesos at all.
+    Returns False if the inventory or mesosctl itself already fixes that version. Raises UsageError if a different
+    version is fixed, or if mesosctl does not install Mesos at all.
     """
     source = cluster.distribution
     if source == "bundled":
@@ -102,6 +103,7 @@ def refuse_unavailable(packages: Versions, requested: Mapping[str, str]) -> None
     for part, version in requested.items():
         _refuse_unless_offered(packages, part, version)
     for name, host in packages.items():
+        # `besides` lists the other packages whose versions would change too.
         if host.besides:
             what = ", ".join(f"{package.name} {package.wanted}" for package in host.changes)
             raise RefusedError(
@@ -120,6 +122,7 @@ def collect_warnings(packages: Versions) -> dict[str, list[str]]:
             for package in host.changes
             if not package.can_return
         ]
+        # `unread` is the error with which a package source could not be read.
         if host.unread:
             host_notes.append(f"newer packages may be missed, because a package source cannot be read: {host.unread}")
         for note in host_notes:
@@ -138,6 +141,7 @@ def _refuse_unless_offered(packages: Versions, part: str, version: str) -> None:
         # Systems without a ZooKeeper package get this release anyway, as a tarball.
         return
 
+    # `wanted` is "" if the package sources do not have the requested version.
     lacking = [name for name, versions in by_host.items() if not any(package.wanted for package in versions)]
     if by_host and not lacking:
         return

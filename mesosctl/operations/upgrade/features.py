@@ -1,7 +1,7 @@
-"""Reads the list of this release's features, so that `rollback` can warn about those that the previous one lacks.
+"""Reads the list of this release's features, so that `rollback` can warn about those that the previous release lacks.
 
 Each release of mesosctl has its list in `mesosctl/shared/features.txt`, which is installed on the hosts with the
-runtime. The script `rollback.sh` compares the lists there.
+runtime. The script `rollback.sh` compares the two releases' lists on a host.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ def list_names() -> list[str]:
 def script_variables() -> dict[str, str]:
     """Return the variables with which rollback.sh compares the features of two releases on a host.
 
-    Each feature is given as `NAME:MODULE`. The module identifies the feature in old releases that have no list.
+    Each feature is given as `NAME:MODULE`. An old release that has no list has the feature if it has that module.
     """
     words = [f"{name}:{FEATURE_MODULES.get(name, '')}" for name in list_names()]
     return {"feature_list": LIST, "features": " ".join(words)}

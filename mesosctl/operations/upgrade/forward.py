@@ -36,7 +36,7 @@ class UpgradePlan(Plan):
     notes: Mapping[str, Sequence[str]]
     """The warnings to show before the operator confirms, each with the hosts that it concerns."""
     finalizes_earlier: bool
-    """Whether the hosts still keep the version from before an upgrade that `bootstrap` made, which is deleted first."""
+    """Whether an earlier upgrade, which `bootstrap` made, is finalized first."""
 
 
 @dataclass
@@ -46,13 +46,14 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
     action = "upgrade"
 
     def preconditions(self) -> Sequence[Precondition]:
+        # ZooKeeper and the masters must keep their quorum while one of their members restarts.
         return [require_spare_voter]
 
     def plan(self, context: ClusterReader) -> UpgradePlan:
         """Make a dry run of the upgrade, and choose the canaries among the hosts that it would change.
 
-        Raises RefusedError if an earlier `upgrade` is neither finalized nor rolled back. One that `bootstrap` made is
-        finalized automatically.
+        Raises RefusedError if an earlier `upgrade` is neither finalized nor rolled back. An earlier upgrade that
+        `bootstrap` made is finalized automatically.
         """
         packages = self._resolve_packages(context)
         before, _ = canary.gather_statuses(context)
@@ -89,6 +90,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         if plan.finalizes_earlier:
             canary.finalize_earlier(context)
         outcome = canary.roll_out(context, plan.before, plan.canaries, plan.steps)
+        # The usual advice for a failure is to run `bootstrap` again. Here it has to be `upgrade`.
         for host in outcome.report.hosts.values():
             if host.failure:
                 host.failure = adapt_fix_to_command("upgrade", host.failure)
@@ -103,8 +105,8 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         with context.open_run() as run:
             run.gather()
             upgrade.refuse_upgrade(run.cluster, run.facts)
-            # An offline bundle has only the packages that are missing, and no newer ones, so there is nothing to look
-            # up.
+            # `context.source` is set if the packages come from an offline bundle. A bundle has only the packages that
+            # are missing, and no newer ones, so there is nothing to look up.
             if not context.source:
                 packages = package_versions.query_hosts(
                     run, package_versions.choose_requested_versions(run, self.chosen)
@@ -116,14 +118,14 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FinalizePlan(Plan):
     upgraded: Sequence[HostStatus] = ()
-    """All hosts that answered, if any of them has a previous version."""
+    """The status of all hosts that answered. It is empty if no host has kept a previous version."""
 
 
 class Finalize(Operation[FinalizePlan, Outcome]):
     """The operation that makes an upgrade final, by deleting the files of the previous version.
 
-    It also stops the masters from accepting the agents' former shared credential, and protects the hosts from old
-    releases of mesosctl.
+    It also stops the masters from accepting the credential that all agents used to share, and marks the hosts so that
+    old releases of mesosctl refuse to downgrade them.
     """
 
     action = "finalize"

@@ -1,8 +1,11 @@
 """Plans the *implicit* upgrade that `bootstrap` makes if it would install other versions than the hosts run.
 
-That happens after mesosctl itself was updated, or a tarball in the inventory was changed. Like `upgrade`, it keeps the
-previous version for a rollback, and tries a few *canary* hosts first. Unlike `upgrade`, it refuses nothing: if a canary
-could not work, it reports why and goes on without one.
+That happens after mesosctl itself was updated, or a tarball in the inventory was changed. Like `upgrade`, an implicit
+upgrade keeps the previous version for a rollback, and tries a few *canary* hosts first. Unlike `upgrade`, it refuses
+nothing: if a canary could not work, it reports why and goes on without canaries.
+
+A *release* is an unpacked archive that services run from. `facts.releases` has the path and the checksum of each
+release on a host.
 """
 
 from __future__ import annotations
@@ -39,13 +42,18 @@ class ImplicitUpgrade:
 
     dry_run: Report
     before: Mapping[str, HostStatus]
+    """The status of each host that answered, before the upgrade."""
     canaries: Sequence[Host]
     why_no_canary: str
     other_changes: str
-    """What the run changes besides versions, which rules out a canary and may prevent a rollback, or "" if nothing."""
+    """A description of what the run changes besides versions, or "" if there is nothing.
+
+    Such changes rule out a canary, and may prevent a rollback.
+    """
     finalizes_earlier: bool
-    """Whether an earlier upgrade is finalized first, and so cannot be rolled back. Hosts keep only one previous
-    version.
+    """Whether an earlier upgrade is finalized first, and so can no longer be rolled back.
+
+    That is necessary because hosts keep only one previous version.
     """
 
 
@@ -58,7 +66,8 @@ def is_possible(context: ClusterReader) -> bool:
     facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
     installed = {sha256 for host_facts in facts.values() for path, sha256 in host_facts.releases if path in RELEASES}
 
-    # With an offline bundle, the runtime's checksum is not known until the run reads it.
+    # `context.source` is set if the software comes from an offline bundle. The checksum of its release is not known
+    # until the run reads the bundle.
     if not installed or context.source:
         return bool(installed)
 
@@ -66,6 +75,7 @@ def is_possible(context: ClusterReader) -> bool:
     from mesosctl.distribution import bundled
 
     try:
+        # `cluster.bundles` then has mesosctl's own Mesos, packed for each platform among the hosts.
         cluster = bundled.attach_bundles(context.cluster, facts)
     except MesosctlError:
         # The run will report this error, after the safety checks, which may explain it.

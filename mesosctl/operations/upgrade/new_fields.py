@@ -1,7 +1,8 @@
 """Finds the apps, pods and jobs that use something that the Marathon of an earlier mesosctl release does not support.
 
 `rollback` lists them in its plan. Throughout, `lacks` is the set of features that the previous release is missing, by
-their names in `mesosctl/shared/features.txt`.
+their names in `mesosctl/shared/features.txt`. Those features are coarse. The keys of `_FEATURES` here are finer, and
+each of them came with one of those features.
 """
 
 from __future__ import annotations
@@ -61,7 +62,8 @@ def could_lose(lacks: Collection[str]) -> bool:
 def find_casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -> list[Casualties]:
     """Return the apps, pods and jobs that would be affected, grouped by the unsupported thing that they use.
 
-    `keeps_names` says whether the cluster still serves DNS names after the rollback. Only then do long ids matter.
+    `listing` has Marathon's definitions. `keeps_names` says whether the cluster still serves DNS names after the
+    rollback. Only then do ids matter that are too long for a DNS label.
     """
     users: dict[str, list[str]] = {"job": [job["id"] for job in listing.jobs]}
     for spec in (*listing.apps, *(pod["spec"] for pod in listing.pods)):
@@ -75,7 +77,11 @@ def find_casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bo
 
 
 def find_unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) -> Iterator[Casualties]:
-    """Yield the apps that are in the middle of a change to their volumes which the previous version cannot finish."""
+    """Yield the apps that are in the middle of a change to their volumes which the previous version cannot finish.
+
+    `residents` are the instances with persistent volumes. One is "held" while a command keeps it stopped to work on its
+    volumes.
+    """
     moving = sorted({resident.app for resident in residents if resident.held_for or resident.move})
     if moving and "moves" in lacks:
         loss = (
@@ -114,6 +120,7 @@ def _detect_features(spec: Json) -> Iterator[str]:
         yield "image"
     if any(re.fullmatch(r"HAPROXY_\d+_(TIMEOUT|BACKEND_PROTOCOL)", label) for label in spec.get("labels", ())):
         yield "route"
+    # The user is given as a number, or as USER:GROUP.
     if re.fullmatch(r"\d+|.*:.*", spec.get("user") or ""):
         yield "numeric user"
     if spec.get("versionInfo", {}).get("neverRoot"):
@@ -123,10 +130,12 @@ def _detect_features(spec: Json) -> Iterator[str]:
     persistent = [PurePosixPath(volume["containerPath"]) for volume in volumes if "persistent" in volume]
     parameters = {parameter["key"] for parameter in container.get("docker", {}).get("parameters", ())}
     has_own_network = any(network.get("mode") != "host" for network in spec.get("networks", ()))
+    # A Docker container with a persistent volume and its own network keeps its host name, unless the app sets one.
     uses_docker_volume = persistent and "docker" in container
     if uses_docker_volume and has_own_network and "hostname" not in parameters:
         yield "host name"
 
+    # A `hostPath` may refer to a persistent volume, to mount the volume at another path.
     mounted = [PurePosixPath(volume["hostPath"]) for volume in volumes if volume.get("hostPath")]
     if any(path.is_relative_to(directory) for path in mounted for directory in persistent):
         yield "volume" if "docker" in container else "moved volume"

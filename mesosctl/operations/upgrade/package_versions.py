@@ -1,7 +1,7 @@
 """Finds the installed and the available versions of the OS packages that the cluster's services run from.
 
 These are the packages of Java, ZooKeeper and Mesos. `bootstrap` never changes the version of an installed package, but
-an upgrade and a rollback do. They change it on each host right before the first service that runs from the package is
+an upgrade and a rollback do. They change a package on each host right before the first service that runs from it is
 restarted.
 """
 
@@ -46,7 +46,7 @@ class PackageVersion:
 
     @property
     def can_return(self) -> bool:
-        """Whether the package sources still have the installed version."""
+        """Whether the package sources still have the installed version, so that a rollback could return to it."""
         return self.installed in self.offered
 
 
@@ -88,6 +88,7 @@ def map_packages_to_services(
     resources = tasks.resources_of(software, cluster, host, facts)
     services: dict[str, tuple[str, ...]] = {}
     for item in resources:
+        # `notify` lists the services that are restarted if the resource changes.
         if isinstance(item, Packages) and item.notify:
             for name in item.names:
                 services[name] = item.notify
@@ -130,7 +131,10 @@ def query_hosts(run: Run, requested: Mapping[str, Mapping[str, str]]) -> Version
 
 
 def read(answer: PrintedValues) -> HostPackages:
-    """Read the answer of `package_versions.sh`."""
+    """Parse the output of `package_versions.sh`.
+
+    Each `version` line has a package's installed version, the wanted one or `-`, and all offered ones.
+    """
     versions = []
     for name, text in answer.pairs("version"):
         installed, wanted, *offered = text.split()
@@ -141,9 +145,9 @@ def read(answer: PrintedValues) -> HostPackages:
 
 
 def list_changes_in_stage(stage: str, cluster: Cluster, host: Host, facts: Facts, versions: Versions) -> list[Resource]:
-    """Return the resource, in a list, that changes the versions of a host's packages in this stage, if any are due.
+    """Return a list with the resource that changes a host's package versions in this stage, or else an empty list.
 
-    A package is due in the stage of the first service that runs from it.
+    A package changes in the stage of the first service that runs from it.
     """
     services = {
         split_package_version(word, facts.package_manager)[0]: notified

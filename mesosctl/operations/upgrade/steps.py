@@ -1,12 +1,13 @@
-"""Builds the steps of upgrades and rollbacks, picks the hosts that go first, and checks whether they are possible.
+"""Builds the steps of upgrades and rollbacks, checks whether they are possible, and picks the hosts that go first.
 
 A *step* is a stage, such as "masters", with a function that returns the resources (files, packages, services) that a
-host must have in it. An upgrade runs the steps of `bootstrap` for ZooKeeper, Mesos and Marathon. Before that, each host
-keeps a copy of the files that will change (`mesosctl.tasks.common.former_version`).
+host must have in that stage. An upgrade runs the steps of `bootstrap` for ZooKeeper, Mesos and Marathon. Before those
+steps, each host keeps a copy of the files that will change (`mesosctl.tasks.common.former_version`). The hosts that are
+upgraded first, as a test, are the *canaries*.
 
-A rollback puts those files back, and restarts the services that read them, in the same order. *Finalizing* an upgrade
-deletes the copies. OS packages change on a host right before the service that runs from them restarts
-(`mesosctl.operations.upgrade.package_versions`).
+A rollback puts those files back, and restarts the services that read them, in the same order as the upgrade.
+*Finalizing* an upgrade deletes the copies. OS packages change on a host right before the service that runs from them
+restarts (`mesosctl.operations.upgrade.package_versions`).
 """
 
 from __future__ import annotations
@@ -55,6 +56,7 @@ PROGRAMS = Stage("programs", "Programs of the previous version", ())
 DISCARD = Stage("finish", "Copies of the previous version's files", ())
 LOCK_OUT = Stage("lock-out", "Protection against earlier releases of mesosctl", ())
 FORMAT = f"{STATE_DIR}/format"
+"""The file whose existence makes mesosctl 0.3 and earlier refuse a host."""
 
 SERVICES = tuple(tasks.get_stage(name) for name in ("zookeeper", "masters", "names", "agents", "marathons", "ingress"))
 """The stages of the services that are upgraded, in the order in which they restart."""
@@ -64,8 +66,10 @@ IMPLICIT = "bootstrap"
 """The content of the file that marks an upgrade as complete, if `bootstrap` has made the upgrade."""
 
 PATIENCE = 600
-"""Seconds that a service gets to become ready. It is generous, because a service that is merely slow should not cause a
-rollback. One that keeps exiting is noticed much sooner.
+"""How long a service may take to become ready.
+
+The limit is generous, because a service that is merely slow should not cause a rollback. A service that keeps exiting
+is noticed much sooner.
 """
 
 Running = Mapping[str, Collection[str]]
@@ -101,17 +105,17 @@ def _list_prometheus_files(cluster: Cluster, host: Host, facts: Facts) -> list[R
 def upgrade_steps(versions: Versions) -> list[Step]:
     """Return the steps of an upgrade: keep the present files, install, configure, and restart each service.
 
-    `versions` has the OS packages to change. They are installed in the step of their service, not with the other
-    software.
+    `versions` has the OS packages to change. Each is installed in the step of its service, not with the other software.
     """
 
     def software(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         declared = tasks.resources_of(SOFTWARE, cluster, host, facts)
+        # A resource's `notify` lists the services that depend on it. Packages with such services are installed later.
         return [item for item in declared if not (isinstance(item, Packages) and item.notify)]
 
     def configuration(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        # The settings of Mesos' start scripts refer to these SSH files. A rollback leaves them, because they work with
-        # every version.
+        # The settings of Mesos' start scripts refer to these SSH files. A rollback leaves the files in place, because
+        # they work with every version.
         ssh_files = ssh_client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
         return [*ssh_files, *tasks.resources_of(tasks.get_stage("configure"), cluster, host, facts)]
 
@@ -132,7 +136,7 @@ def upgrade_steps(versions: Versions) -> list[Step]:
 def rollback_steps(running: Running, versions: Versions) -> list[Step]:
     """Return the steps of a rollback: restore the files and packages, restart the services, and delete the copies.
 
-    `running` has the services that must run afterwards, and `versions` the OS packages to return to.
+    `meant_to_run` has the services that must run afterwards, and `versions` the OS packages to return to.
     """
 
     def back(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
@@ -177,7 +181,7 @@ def lock_out_step() -> Step:
 
 
 def _list_with_long_timeout(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return a stage's resources, with the timeout `PATIENCE` for each service."""
+    """Return a stage's resources, with the timeout `READY_TIMEOUT_SECONDS` for each service."""
     declared = tasks.resources_of(stage, cluster, host, facts)
     return [replace(item, ready_timeout=PATIENCE) if isinstance(item, Service) else item for item in declared]
 
@@ -217,6 +221,7 @@ def choose_canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -
 
     def rank(host: Host) -> tuple[int, bool, int]:
         status = statuses[host.name]
+        # A standing is what one of the host's services reports about itself.
         leads = sum(standing.state is RoleState.LEADER for standing in status.standings.values())
         return len(host.roles & missing), bool(status.former_version), -leads
 
@@ -231,6 +236,7 @@ def find_broken_services(before: HostStatus, after: HostStatus) -> list[str]:
 
     def list_working(status: HostStatus) -> list[str]:
         active = {service.name for service in status.services if service.state == "active"}
+        # A service works if it is active, and if what it reports about itself (its standing) says so too.
         standings = {component.service: status.standings.get(component.role) for component in components.COMPONENTS}
         return [name for name in active if (standing := standings[name]) and standing.state.works]
 
@@ -241,8 +247,8 @@ def find_broken_services(before: HostStatus, after: HostStatus) -> list[str]:
 def list_irreversible_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     """Return a description of each pending change of the inventory that a rollback could not undo.
 
-    These are ZooKeeper servers that join, leave or move their data, a new edition of the defaults, services that are
-    not installed yet, and changes to what an agent offers.
+    These are ZooKeeper servers that join, leave or move their data, a newer edition (the set of defaults for the
+    inventory's keys), services that are not installed yet, and changes to what an agent offers.
     """
     reasons = [
         f"{change.host} {'joins' if change.joins else 'leaves'}" for change in members.plan_changes(cluster, facts)
@@ -297,9 +303,9 @@ class Former:
     complete: Collection[str] = ()
     """The hosts whose upgrade is complete."""
     implicit: Collection[str] = ()
-    """Those of the `complete` hosts that `bootstrap` has upgraded. Operators are not expected to finalize that."""
+    """The hosts in `complete` that `bootstrap` has upgraded. Operators are not expected to finalize such an upgrade."""
     without_trash: Collection[str] = ()
-    """The agents that keep destroyed volumes now, and whose previous version cannot."""
+    """The agents that keep the data of destroyed volumes in a trash now, and whose previous version cannot."""
     lacks: Collection[str] = ()
     """The names in `shared/features.txt` that the current version has, and the previous one does not."""
     changed_principals: Collection[str] = ()
@@ -308,8 +314,9 @@ class Former:
     def blocks(self, due: Collection[str]) -> bool:
         """Return whether an earlier upgrade must be finalized before the hosts in `due` can be upgraded again.
 
-        That is so if it is complete on one of them, or can no longer be rolled back. A host keeps only one previous
-        version, so a failed canary would return to that one, and not to the version that the other hosts run.
+        That is so if the earlier upgrade is complete on one of these hosts, or can no longer be rolled back. A host
+        keeps only one previous version. So a failed canary would return to the version from before the earlier upgrade,
+        and not to the version that the other hosts run.
         """
         return bool(self.obstacles) or any(name in due for name in self.complete)
 
@@ -332,7 +339,8 @@ def gather_former_version(run: Run) -> Former:
 
     lacks = {feature for answer in answers.values() for feature in answer.all("lacks")}
     if "beside_apache" in lacks and run.cluster.mesos_kind is not MesosKind.BUNDLED:
-        # The previous release had both features, but only with the bundled agents.
+        # This feature means that the ingress and secrets work with Apache Mesos. Without it, they work only with
+        # mesosctl's own Mesos, so this cluster loses both.
         lacks |= {"ingress", "secrets"}
 
     return Former(
@@ -367,6 +375,7 @@ def _list_obstacles(answer: PrintedValues) -> Iterator[str]:
 
 def mark_complete(run: ApplyingRun, *, implicit: bool) -> None:
     """Mark the hosts' upgrade as complete, so that later changes count as a new upgrade."""
+    # `$S` is mesosctl's state directory on the host. A host is marked only if it has kept files, and has no mark yet.
     mark = f'echo {IMPLICIT if implicit else "upgrade"} >"$S/former/complete"'
     ask(run, "complete", lambda host: f'[ ! -f "$S/former/paths" ] || [ -f "$S/former/complete" ] || {mark}\n')
 
