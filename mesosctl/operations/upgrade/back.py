@@ -55,7 +55,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         """
         with context.open_run() as run:
             former = upgrade.gather_former_version(run)
-        before, status_report = canary.gather_statuses(context)
+        statuses, status_report = canary.gather_statuses(context)
         # `former.releases` has an entry for each host that was upgraded.
         if not former.releases:
             if status_report.failed:  # a host that did not answer may be the one that was upgraded
@@ -66,9 +66,9 @@ class Rollback(Operation[RollbackPlan, Outcome]):
             )
 
         upgrade.refuse_rollback(former)
-        hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in before]
+        hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in statuses]
         cluster = context.cluster
-        steps = _build_steps(cluster, former, before)
+        steps = _build_steps(cluster, former, statuses)
         plan = plan_steps(context.on(*hosts), steps, f"Roll back {context.cluster.name}?")
 
         losses = [
@@ -78,7 +78,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         losses_of_apps, affected_ids = _find_app_losses(context, former.lacks)
         losses += losses_of_apps
         return RollbackPlan(
-            **plan.fields(), former=former, hosts=hosts, before=before, losses=losses, named=affected_ids
+            **plan.fields(), former=former, hosts=hosts, before=statuses, losses=losses, named=affected_ids
         )
 
     def impact(self, plan: RollbackPlan, context: ClusterReader) -> Impact:
@@ -102,7 +102,8 @@ def _build_steps(cluster: Cluster, former: upgrade.Former, statuses: Mapping[str
     remaining = {name: services - lost_services for name, services in running.items()}
 
     steps = upgrade.rollback_steps(remaining, former.packages)
-    # Apply the current users again, because the restored files may contain a user who has been removed since.
+    # Apply the current users again, because the restored files may contain a user who has been removed since. This
+    # comes right after the first step, which restores the files.
     if cluster.users and "users" not in former.lacks:
         steps.insert(1, USERS_STEP)
     return [*map(make_stop_step, reversed(lost)), *steps]
@@ -121,11 +122,11 @@ def _find_app_losses(context: ClusterReader, lacks: Collection[str]) -> tuple[li
 
     # The role `names` serves DNS names for apps.
     keeps_names = Role.NAMES not in lacks and bool(cluster.with_role(Role.NAMES))
-    casualties = new_fields.find_casualties(apps, lacks, keeps_names=keeps_names)
-    losses = [str(group) for group in casualties]
+    affected_groups = new_fields.find_casualties(apps, lacks, keeps_names=keeps_names)
+    losses = [str(group) for group in affected_groups]
     if "moves" in lacks or "resizing" in lacks:
         losses += _warn_of_unfinished_volume_changes(context, lacks)
-    return losses, {id for group in casualties for id in group.ids}
+    return losses, {id for group in affected_groups for id in group.ids}
 
 
 def _warn_of_unfinished_volume_changes(context: ClusterReader, lacks: Collection[str]) -> list[str]:

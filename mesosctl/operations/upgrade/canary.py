@@ -71,8 +71,8 @@ def roll_out(
             return Upgraded(report=report, canary_failure=_roll_back(context, before, canaries))
 
     if not report or len(canaries) < len(context.limit.hosts):
-        rest = context.apply_steps(steps, diff=context.diff)
-        report = merge_canary_report(rest, report) if report else rest
+        all_hosts_report = context.apply_steps(steps, diff=context.diff)
+        report = merge_canary_report(all_hosts_report, report) if report else all_hosts_report
 
     if not report.failed:
         with context.open_writing_run(release_locks=True) as run:
@@ -132,10 +132,10 @@ def _roll_back(context: ClusterWriter, before: Mapping[str, HostStatus], canarie
     with context.open_run() as run:
         former = upgrade.gather_former_version(run)
     steps = upgrade.rollback_steps(upgrade.find_services_meant_to_run(list(before.values())), former.packages)
-    restored = replace(context, action="rollback").on(*canaries).apply_steps(steps)
+    rollback_report = replace(context, action="rollback").on(*canaries).apply_steps(steps)
 
     return CanaryFailure(
         canaries=names,
-        not_restored=names if restored.interrupted else list(restored.failures),
+        not_restored=names if rollback_report.interrupted else list(rollback_report.failures),
         ahead=sorted(former.releases.keys() - set(names)),
     )

@@ -68,11 +68,7 @@ def _needs_mesos_from_repository(cluster: Cluster, version: str) -> bool:
         return False
 
     if isinstance(source, MesosPackages):
-        pinned = [
-            word
-            for word in source.packages
-            if any(split_package_version(word, manager)[1] for manager in ("apt", "dnf"))
-        ]
+        pinned = [word for word in source.packages if _is_pinned(word)]
         if pinned and not any(contains_version(word, version) for word in pinned):
             raise UsageError(
                 f"the inventory specifies {', '.join(pinned)}, not version {version}",
@@ -93,6 +89,12 @@ def _needs_mesos_from_repository(cluster: Cluster, version: str) -> bool:
     return False
 
 
+def _is_pinned(package: str) -> bool:
+    """Return whether a package in the inventory has a version, in the syntax of apt or of dnf."""
+    versions = (split_package_version(package, manager)[1] for manager in ("apt", "dnf"))
+    return any(versions)
+
+
 def contains_version(text: str, version: str) -> bool:
     """Return whether a text contains this version, or a more specific one: `mesos-1.11.0-el9` has 1.11, but not 1.1."""
     return bool(re.search(rf"(?<![\d.]){re.escape(version)}(?!\d)", text))
@@ -102,12 +104,12 @@ def refuse_unavailable(packages: Versions, requested: Mapping[str, str]) -> None
     """Raise RefusedError if a requested version is not available, or if installing it would change other packages."""
     for part, version in requested.items():
         _refuse_unless_offered(packages, part, version)
-    for name, host in packages.items():
+    for name, host_packages in packages.items():
         # `besides` lists the other packages whose versions would change too.
-        if host.besides:
-            what = ", ".join(f"{package.name} {package.wanted}" for package in host.changes)
+        if host_packages.besides:
+            what = ", ".join(f"{package.name} {package.wanted}" for package in host_packages.changes)
             raise RefusedError(
-                f"{name}: {what} would change other packages, too: {', '.join(host.besides)}",
+                f"{name}: {what} would change other packages, too: {', '.join(host_packages.besides)}",
                 fix="upgrade those yourself, or keep the current version: apt-mark hold PACKAGE, or a version in "
                 "distribution.packages",
             )

@@ -65,23 +65,25 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
             for name in names:
                 report.hosts[name].notes.append(note)
 
-        due = set() if report.interrupted else _find_hosts_to_upgrade(report)
+        hosts_to_upgrade = set() if report.interrupted else _find_hosts_to_upgrade(report)
         finalizes_earlier = False
-        if due and any(host.former_version for host in before.values()):
+        if hosts_to_upgrade and any(host.former_version for host in before.values()):
             with context.open_run() as run:
                 former = upgrade.gather_former_version(run)
-            upgrade.refuse_unfinalized(former, due)
-            finalizes_earlier = former.blocks(due)
+            upgrade.refuse_unfinalized(former, hosts_to_upgrade)
+            finalizes_earlier = former.blocks(hosts_to_upgrade)
 
         return UpgradePlan(
-            pending=bool(due),
+            pending=bool(hosts_to_upgrade),
             question=f"Upgrade {context.cluster.name}?",
             changes=[PlannedRun(context, steps)],
             steps=steps,
             report=report,
             before=before,
             packages=packages,
-            canaries=upgrade.choose_canaries([host for host in context.limit.hosts if host.name in due], before),
+            canaries=upgrade.choose_canaries(
+                [host for host in context.limit.hosts if host.name in hosts_to_upgrade], before
+            ),
             notes=notes,
             finalizes_earlier=finalizes_earlier,
         )
@@ -131,34 +133,34 @@ class Finalize(Operation[FinalizePlan, Outcome]):
     action = "finalize"
 
     def plan(self, context: ClusterReader) -> FinalizePlan:
-        hosts, status_report = canary.gather_statuses(context)
-        if not any(host.former_version for host in hosts.values()):
+        statuses, status_report = canary.gather_statuses(context)
+        if not any(host.former_version for host in statuses.values()):
             return FinalizePlan(pending=False, report=status_report)
 
-        refuse(unfinished_upgrade.find_problems(list(hosts.values())))
+        refuse(unfinished_upgrade.find_problems(list(statuses.values())))
         steps = [
             *agent_logins.make_steps_to_end_shared_login(context),
             upgrade.lock_out_step(),
             *upgrade.finalize_steps(),
         ]
         plan = plan_steps(context, steps, f"Finalize the upgrade of {context.cluster.name}?")
-        return FinalizePlan(**plan.fields(), upgraded=list(hosts.values()))
+        return FinalizePlan(**plan.fields(), upgraded=list(statuses.values()))
 
     def apply(self, plan: FinalizePlan, context: ClusterWriter) -> Outcome:
         return Outcome(report=context.apply_steps(plan.steps, release_locks=True))
 
 
-def _find_hosts_to_upgrade(plan: Report) -> set[str]:
+def _find_hosts_to_upgrade(dry_run: Report) -> set[str]:
     """Return the hosts that an upgrade would really change, according to the report of its dry run.
 
     Bookkeeping does not count: keeping files for a rollback, the host's identity, and deleting old releases.
     """
     bookkeeping = (remove_outdated_releases().name, identity.RESOURCE)
-    due: set[str] = set()
-    for name, host in plan.hosts.items():
+    hosts_to_upgrade: set[str] = set()
+    for name, host in dry_run.hosts.items():
         for stage in host.stages:
             if stage.stage == upgrade.KEEP.name:
                 continue
             if any(result.status is Status.PENDING and result.resource not in bookkeeping for result in stage.results):
-                due.add(name)
-    return due
+                hosts_to_upgrade.add(name)
+    return hosts_to_upgrade

@@ -82,21 +82,22 @@ def is_possible(context: ClusterReader) -> bool:
         return False
 
     declared = {bundle.sha256 for bundle in cluster.bundles.values()}
-    declared |= {cluster.distribution.sha256} if isinstance(cluster.distribution, MesosTarball) else set()
+    if isinstance(cluster.distribution, MesosTarball):
+        declared.add(cluster.distribution.sha256)
     declared |= {tarball.sha256 for host_facts in facts.values() if (tarball := zookeeper_release(cluster, host_facts))}
-    return not installed <= declared
+    return not installed.issubset(declared)
 
 
 def plan_upgrade(context: ClusterReader, dry_run: Report, *, use_canary: bool) -> ImplicitUpgrade | None:
     """Return the plan for the upgrade within a bootstrap, or None if the bootstrap's dry run replaces no release."""
     pending = {(name, result.resource) for name, result in dry_run.results() if result.status is Status.PENDING}
-    due: list[Host] = []
+    hosts_to_upgrade: list[Host] = []
     for host in context.limit.hosts:
         if host.name not in context.facts:
             continue
         if any((host.name, RELEASES.get(path)) in pending for path, _ in context.facts[host.name].releases):
-            due.append(host)
-    if not due:
+            hosts_to_upgrade.append(host)
+    if not hosts_to_upgrade:
         return None
 
     before, _ = canary.gather_statuses(context)
@@ -108,10 +109,10 @@ def plan_upgrade(context: ClusterReader, dry_run: Report, *, use_canary: bool) -
     return ImplicitUpgrade(
         dry_run=dry_run,
         before=before,
-        canaries=[] if why_not else upgrade.choose_canaries(due, before),
+        canaries=[] if why_not else upgrade.choose_canaries(hosts_to_upgrade, before),
         why_no_canary=why_not,
         other_changes=other_changes,
-        finalizes_earlier=former.blocks([host.name for host in due]),
+        finalizes_earlier=former.blocks([host.name for host in hosts_to_upgrade]),
     )
 
 
@@ -123,9 +124,9 @@ def _describe_other_changes(context: ClusterReader, pending: set[tuple[str, str]
     cluster = context.cluster
     if upgrade.list_irreversible_changes(cluster, context.facts):
         return "roles, members, directories or what agents offer"
-    if tls.plan_phases(tls.keep_current_phase(cluster, context.facts), context.facts) or any(
-        _changes_shared_settings(context, host, pending) for host in context.limit.hosts
-    ):
+    # ZooKeeper switches TLS on or off in several phases, each with a restart of all servers.
+    tls_phases = tls.plan_phases(tls.keep_current_phase(cluster, context.facts), context.facts)
+    if tls_phases or any(_changes_shared_settings(context, host, pending) for host in context.limit.hosts):
         return "addresses, ports, passwords or TLS, which all hosts must agree on"
     return ""
 
@@ -152,21 +153,21 @@ def _changes_shared_settings(context: ClusterReader, host: Host, pending: set[tu
     if host.name not in context.facts:
         return False
 
-    directory, installed = configuration_directory(cluster), context.facts[host.name].mesos
+    directory = configuration_directory(cluster)
+    installed = context.facts[host.name].mesos
+    # The keys of `READ_BY` are the names of the files with credentials and certificates.
     shared_files: tuple[str, ...] = ("zk", "masters", *security.READ_BY)
     programs = filter(None, (installed.master, installed.agent))
     if logins.are_used(cluster) and any("logins" not in program.flags for program in programs):
-        # The upgrade to separate logins changes the other files too, but only narrows them, which works with all hosts.
+        # This upgrade replaces a shared credential by separate ones. It changes the other files too, but only by taking
+        # things out of them, so the host still works with hosts that have not been upgraded.
         shared_files = ("masters", "ca.pem")
     if any((host.name, f"file {directory}/{name}") in pending for name in shared_files):
         return True
 
-    return any(
-        program.flags.get(flag) != declared(cluster, host).get(flag)
-        for program, declared in (
-            (installed.master, master_flags),
-            (installed.agent, agent_flags),
-        )
-        if program
-        for flag in SHARED_FLAGS
-    )
+    for installed_program, declared_flags in ((installed.master, master_flags), (installed.agent, agent_flags)):
+        if installed_program and any(
+            installed_program.flags.get(flag) != declared_flags(cluster, host).get(flag) for flag in SHARED_FLAGS
+        ):
+            return True
+    return False

@@ -65,15 +65,17 @@ def find_casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bo
     `listing` has Marathon's definitions. `keeps_names` says whether the cluster still serves DNS names after the
     rollback. Only then do ids matter that are too long for a DNS label.
     """
-    users: dict[str, list[str]] = {"job": [job["id"] for job in listing.jobs]}
+    ids_by_feature: dict[str, list[str]] = {"job": [job["id"] for job in listing.jobs]}
     for spec in (*listing.apps, *(pod["spec"] for pod in listing.pods)):
         for name in _detect_features(spec):
-            users.setdefault(name, []).append(spec["id"])
+            ids_by_feature.setdefault(name, []).append(spec["id"])
         if keeps_names and is_shortened(spec["id"]):
-            users.setdefault("long id", []).append(spec["id"])
+            ids_by_feature.setdefault("long id", []).append(spec["id"])
 
     lacking = {name: feature for name, feature in _FEATURES.items() if feature.came_with in lacks}
-    return [Casualties(users[name], feature.loss) for name, feature in lacking.items() if users.get(name)]
+    return [
+        Casualties(ids_by_feature[name], feature.loss) for name, feature in lacking.items() if ids_by_feature.get(name)
+    ]
 
 
 def find_unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) -> Iterator[Casualties]:
@@ -107,10 +109,12 @@ def _detect_features(spec: Json) -> Iterator[str]:
         yield "check host"
 
     pod_constraints = spec.get("scheduling", {}).get("placement", {}).get("constraints", ())
-    if "@region" in (
+    # An app's constraint is a list that begins with the field's name. A pod's is an object.
+    constrained_fields = (
         *(constraint[0] for constraint in spec.get("constraints", ())),
         *(constraint["fieldName"] for constraint in pod_constraints),
-    ):
+    )
+    if "@region" in constrained_fields:
         yield "region"
 
     if spec.get("secrets"):

@@ -106,10 +106,10 @@ def choose_requested_versions(run: Run, chosen: Mapping[str, str]) -> dict[str, 
         facts = run.facts[host.name]
         if facts.offline or not facts.package_manager:
             continue
-        for word, services in map_packages_to_services(run.cluster, host, facts).items():
-            name, version = split_package_version(word, facts.package_manager)
-            part = Role.ZOOKEEPER if services == ("zookeeper",) else "mesos"
-            by_host.setdefault(host.name, {})[name] = chosen.get(part) or version
+        for package, services in map_packages_to_services(run.cluster, host, facts).items():
+            name, version = split_package_version(package, facts.package_manager)
+            software = Role.ZOOKEEPER if services == ("zookeeper",) else "mesos"
+            by_host.setdefault(host.name, {})[name] = chosen.get(software) or version
     return by_host
 
 
@@ -149,14 +149,18 @@ def list_changes_in_stage(stage: str, cluster: Cluster, host: Host, facts: Facts
 
     A package changes in the stage of the first service that runs from it.
     """
-    services = {
-        split_package_version(word, facts.package_manager)[0]: notified
-        for word, notified in map_packages_to_services(cluster, host, facts).items()
-    }
-    changing = [package for package in versions.get(host.name, HostPackages()).changes if package.name in services]
+    services_by_package = {}
+    for package_spec, notified in map_packages_to_services(cluster, host, facts).items():
+        package_name, _ = split_package_version(package_spec, facts.package_manager)
+        services_by_package[package_name] = notified
+    changing = [
+        package for package in versions.get(host.name, HostPackages()).changes if package.name in services_by_package
+    ]
 
     first_stage = {
-        package.name: next(component.stage for component in COMPONENTS if component.service in services[package.name])
+        package.name: next(
+            component.stage for component in COMPONENTS if component.service in services_by_package[package.name]
+        )
         for package in changing
     }
     due = [package for package in changing if first_stage[package.name] == stage]
@@ -168,6 +172,6 @@ def list_changes_in_stage(stage: str, cluster: Cluster, host: Host, facts: Facts
             versions=tuple((package.name, package.wanted) for package in due),
             manager=facts.package_manager,
             proxy=list_package_manager_variables(cluster),
-            notify=tuple(dict.fromkeys(service for package in due for service in services[package.name])),
+            notify=tuple(dict.fromkeys(service for package in due for service in services_by_package[package.name])),
         )
     ]

@@ -133,7 +133,7 @@ def upgrade_steps(versions: Versions) -> list[Step]:
     ]
 
 
-def rollback_steps(running: Running, versions: Versions) -> list[Step]:
+def rollback_steps(meant_to_run: Running, versions: Versions) -> list[Step]:
     """Return the steps of a rollback: restore the files and packages, restart the services, and delete the copies.
 
     `meant_to_run` has the services that must run afterwards, and `versions` the OS packages to return to.
@@ -150,14 +150,14 @@ def rollback_steps(running: Running, versions: Versions) -> list[Step]:
     def services(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         return [
             *list_changes_in_stage(stage.name, cluster, host, facts, versions),
-            *_list_rollback_services(stage, running, cluster, host, facts),
+            *_list_rollback_services(stage, meant_to_run, cluster, host, facts),
         ]
 
     return [
         Step(BACK, back),
         Step(PROGRAMS, programs),
         *(Step(stage, partial(services, stage), Effect.START) for stage in SERVICES),
-        Step(MONITORING, partial(_list_prometheus_service, running), Effect.START),
+        Step(MONITORING, partial(_list_prometheus_service, meant_to_run), Effect.START),
         *finalize_steps(),
     ]
 
@@ -166,7 +166,10 @@ def finalize_steps() -> list[Step]:
     """Return the steps that delete the files kept for a rollback, and the releases that only a rollback needed."""
 
     def discard(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        return [former_version.make_discard_command(), *([remove_outdated_releases()] if runs_mesos(host) else [])]
+        resources: list[Resource] = [former_version.make_discard_command()]
+        if runs_mesos(host):
+            resources.append(remove_outdated_releases())
+        return resources
 
     return [Step(DISCARD, discard)]
 
@@ -217,17 +220,19 @@ def choose_canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -
     has begun with, and then to the one that leads the fewest services.
     """
     chosen: list[Host] = []
-    missing = {role for host in hosts for role in host.roles}
+    uncovered_roles = {role for host in hosts for role in host.roles}
 
     def rank(host: Host) -> tuple[int, bool, int]:
         status = statuses[host.name]
         # A standing is what one of the host's services reports about itself.
         leads = sum(standing.state is RoleState.LEADER for standing in status.standings.values())
-        return len(host.roles & missing), bool(status.former_version), -leads
+        return len(host.roles & uncovered_roles), bool(status.former_version), -leads
 
-    while missing and (candidates := [host for host in hosts if host.name in statuses and host.roles & missing]):
+    while uncovered_roles and (
+        candidates := [host for host in hosts if host.name in statuses and host.roles & uncovered_roles]
+    ):
         chosen.append(max(candidates, key=rank))
-        missing -= chosen[-1].roles
+        uncovered_roles -= chosen[-1].roles
     return chosen
 
 
@@ -258,15 +263,16 @@ def list_irreversible_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> l
 
     for name, host_facts in facts.items():
         host = cluster.host(name)
-        move = place.build_move_command(cluster, host, host_facts)
-        reasons += [f"{name}: {move.name}"] if move else []
+        if data_move := place.build_move_command(cluster, host, host_facts):  # of ZooKeeper's data directory
+            reasons.append(f"{name}: {data_move.name}")
 
         uninstalled = [
             component.service
             for component in components.list_components(host)
             if component.stage in _STAGES and component.service not in host_facts.enabled
         ]
-        reasons += [f"{name}: {', '.join(uninstalled)} not installed yet"] if uninstalled else []
+        if uninstalled:
+            reasons.append(f"{name}: {', '.join(uninstalled)} not installed yet")
 
         # Added resources count too, because their rollback would be a reduction. A grown disk does not count, because
         # the size of ZFS and Btrfs varies by itself.
@@ -382,7 +388,8 @@ def mark_complete(run: ApplyingRun, *, implicit: bool) -> None:
 
 def refuse_unfinalized(former: Former, due: Collection[str]) -> None:
     """Raise RefusedError if an earlier `upgrade` is neither finalized nor rolled back."""
-    if former.blocks(due) and set(former.releases) - set(former.implicit):
+    upgraded_explicitly = set(former.releases) - set(former.implicit)
+    if former.blocks(due) and upgraded_explicitly:
         raise RefusedError(
             "the last upgrade is not finalized, so this one could not be undone; nothing was changed",
             fix="keep the last one: mesosctl upgrade --finalize"
