@@ -116,6 +116,7 @@ def _read_zip_time(member: zipfile.ZipInfo) -> float:
 
     The extended timestamp is preferred, because the standard field holds a local time without a time zone.
     """
+    # The extra data are a series of fields. Each has two bytes for its id, two for its size, and then its content.
     extra = member.extra
     while len(extra) >= 4:
         kind, size = struct.unpack_from("<HH", extra)
@@ -124,4 +125,5 @@ def _read_zip_time(member: zipfile.ZipInfo) -> float:
         if kind == _ZIP_TIMESTAMP and len(data) >= 5 and data[0] & 1:
             return int.from_bytes(data[1:5], "little")
 
+    # The weekday and the day of the year are ignored, and -1 means that daylight saving time is unknown.
     return time.mktime((*member.date_time, 0, 0, -1))

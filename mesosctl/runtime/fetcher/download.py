@@ -155,7 +155,8 @@ def _describe_error(error: Exception) -> str:
     if isinstance(error, urllib.error.URLError):
         return str(error.reason)
     if isinstance(error, http.client.InvalidURL):
-        return "the URL is not valid"  # its own message would repeat the query
+        # The error's own message would repeat the URL's query, which may contain a secret.
+        return "the URL is not valid"
     if isinstance(error, TimeoutError):
         return "the download stalled"
     return str(error) or type(error).__name__

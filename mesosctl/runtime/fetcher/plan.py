@@ -1,7 +1,8 @@
 """The plan that tells the fetcher which URIs to download, where to, and as which user.
 
-The agent passes a `Plan` to the fork server, which forks a process that carries it out with `program`. This module is
-separate so that the agent and the fork server can import it without the libraries that a download needs.
+The agent passes a `Plan` to the fork server, its helper that starts processes quickly. The fork server forks a process
+that carries out the plan with the module `program`. This module is separate so that the agent and the fork server can
+import it without the libraries that a download needs.
 """
 
 from __future__ import annotations
@@ -15,8 +16,9 @@ PLAN = "MESOSCTL_FETCHER_PLAN"
 an executor.
 """
 HERE = "."
-"""The plan's directory when the files go into the process's working directory. The path is relative because the task's
-user may not have access to the directories above it.
+"""The value of `Plan.directory` for the process's working directory.
+
+The path is relative because the task's user may not have access to the directories above it.
 """
 
 

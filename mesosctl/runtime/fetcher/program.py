@@ -30,6 +30,7 @@ be allowed to read them.
 
 def fetch(plan: Plan) -> None:
     """Fetch all items of a plan into its directory. Raises FetchError or OSError at the first one that fails."""
+    # All writes go through this object, which refuses paths that lead out of the directory.
     tree = SandboxTree(plan.directory)
     for item in plan.items:
         _log(f"Fetching URI '{without_login(item.uri)}'")

@@ -93,8 +93,9 @@ class SandboxTree:
 
     def finish(self) -> None:
         """Set the modes and times of the directories, once all entries have been written."""
+        # In reverse order, each directory comes before its parent, whose new mode might block the way to it.
         for path, (mode, time) in sorted(self._directories.items(), reverse=True):
-            # The agent owns a directory that it created for a volume.
+            # A directory that the agent created for a volume belongs to the agent, and cannot be changed.
             with suppress(PermissionError):
                 os.utime(path, (time, time))
                 os.chmod(path, mode)
@@ -115,6 +116,7 @@ class SandboxTree:
         if parent is None:
             parent = self._resolve_directory(parts, name, into_volumes=into_volumes)
             os.makedirs(parent, exist_ok=True)
+            # A path into a volume is not cached, because entries without `into_volumes` must not use it.
             if not into_volumes:
                 self._parents[parent_name] = parent
 

@@ -1,7 +1,8 @@
 """Declares the command-line flags of mesos-agent, with their types, defaults and help texts.
 
-Names and defaults follow Apache Mesos (docs/configuration/agent.md). `base` explains the declarations, and
-`agent_ignored` lists the flags of Apache's agent that are accepted but have no effect.
+Names and defaults follow Apache Mesos (docs/configuration/agent.md). A flag is declared as `flag(type, default, help)`,
+as `optional(type, help)` if it is None by default, or as `required(type, help)`. `agent_ignored` lists the flags of
+Apache's agent that are accepted but have no effect.
 """
 
 from __future__ import annotations
@@ -32,8 +33,10 @@ from mesosctl.runtime.protocol.basics import DomainInfo
 class AgentFlags(MesosFlags):
     """The settings of an agent. Durations are in seconds."""
 
+    # The flags, and the values of `--isolation`, that are accepted but have no effect.
     ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = IGNORED_FLAGS
     ACCEPTED_VALUES: ClassVar[Mapping[str, Mapping[str, IgnoredFlag]]] = {"isolation": IGNORED_ISOLATORS}
+    # Former names of flags, each with the current name.
     OLDER: ClassVar[Mapping[str, str]] = {
         "allowed_capabilities": "effective_capabilities",
         "executor_secret_key": "jwt_secret_key",
@@ -181,10 +184,10 @@ class AgentFlags(MesosFlags):
     zk_session_timeout: float = flag(DURATION, "10secs", "Timeout of the ZooKeeper session.")
 
     def confines(self, user: str | None) -> bool:
-        """Check whether the tasks of `user` must not gain privileges through setuid programs.
+        """Return whether the tasks of `user` must be kept from gaining privileges through setuid programs.
 
-        That applies to the accounts in `confined_users`. If that list contains the prefix given in `group_users`, it
-        also applies to every account named `PREFIX-…`.
+        That applies to the accounts in `confined_users`. The flag `group_users` is a prefix of account names, such as
+        `app`. If `confined_users` lists that prefix, all accounts named `app-…` are confined too.
         """
         confined_names = {name.strip() for name in (self.confined_users or "").split(",")} - {""}
         is_group_account = self.group_users in confined_names and (user or "").startswith(f"{self.group_users}-")

@@ -1,8 +1,9 @@
 """Lists the flags and isolators of Apache Mesos' agent that mesosctl's agent accepts but ignores, with the reasons.
 
 Accepting them lets an agent start with an existing configuration. An entry is `harmless` if nothing is lost by ignoring
-it, and unsupported if it asks for something that this runtime does not do. The first argument is the reason that
-warnings show. Flags without a default follow as strings, and flags with a default as keyword arguments.
+it, and `unsupported` if it asks for something that this runtime does not do. The first argument is the reason that
+warnings show. Flags without a default follow as strings, and flags with a default as keyword arguments. The form
+`*("a", "b")` only keeps several names on one line.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ _SECCOMP = "system calls of processes on the host are not filtered; use a Docker
 _XFS = "there are no XFS quotas; use the isolator `disk/du`"
 
 IGNORED_FLAGS = {
+    # The ignored flags that the master has too.
     **ACCEPTED_BY_BOTH,
     **unsupported(NO_MODULES, "secret_resolver", authenticatee="crammd5", authorizer="local"),
     **unsupported(_APPC, appc_simple_discovery_uri_prefix="http://"),

@@ -60,7 +60,7 @@ class IgnoredFlag(msgspec.Struct, frozen=True):
 
 
 def harmless(reason: str, *names: str, **defaults: str | None) -> dict[str, IgnoredFlag]:
-    """Declare ignored flags whose absence changes nothing for the user, and return them by name.
+    """Declare flags that can be ignored without any loss for the user, and return them by name.
 
     `names` are flags without a default, and `defaults` maps the other flags to their defaults.
     """
@@ -105,7 +105,11 @@ class Style(Protocol):
 
 
 def flag(kind: FlagKind[T], default: str, help: str) -> T:
-    """Declare a flag that always has a value."""
+    """Declare a flag that always has a value.
+
+    This really returns a `Declaration`, whose name `Flags.declarations` fills in later. The cast makes type checkers
+    see the attribute as the parsed value.
+    """
     return cast(T, Declaration("", kind, default, help))
 
 
@@ -136,6 +140,7 @@ class Flags:
     """The flags in `ACCEPTED` that are written without a value."""
     STYLE: ClassVar[Style]
 
+    # The shared code reads these settings. A program that has such flags declares them in its subclass.
     log_dir: str | None = None
     logging_level: str
     quiet: bool = False
@@ -210,12 +215,14 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
     by_former_name = {name: declared[current_name] for name, current_name in flags.OLDER.items()}
     given, warnings = style.collect_given_flags(declared | by_former_name, arguments, environment)
 
+    # Warn about the ignored flags that were set to something other than their defaults.
     warnings += [
         ignored.format_warning(f"Flag '{name}'")
         for name, ignored in sorted(flags.ACCEPTED.items())
         if given.get(name, ignored.default) != ignored.default
     ]
 
+    # Parse the values. Those of ignored flags go into `accepted`.
     values: dict[str, Any] = {}
     accepted: dict[str, str] = {}
     for name, declaration in declared.items():
@@ -228,6 +235,7 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
         elif value is not None:
             accepted[name] = value
 
+    # Warn about the ignored items in comma-separated lists.
     for name, ignored_values in flags.ACCEPTED_VALUES.items():
         listed = (part.strip() for part in (values[name] or "").split(","))
         warnings += [

@@ -46,6 +46,7 @@ _DURATION_UNITS = {
 """The length of each unit in nanoseconds, largest first."""
 _SIZE_UNITS = {"TB": 2**40, "GB": 2**30, "MB": 2**20, "KB": 2**10, "B": 1}
 _QUANTITY = re.compile(r"([+-]?[0-9]*\.?[0-9]+)([a-zA-Z]+)")
+"""A number and its unit, as the first and the second group."""
 
 
 def parse_duration(text: str) -> float:
@@ -81,7 +82,7 @@ def format_size(size: int) -> str:
 
 
 def parse_rate(text: str) -> float:
-    """Parse "1/10mins" or "3/1secs" into the seconds between permits. Raises ValueError."""
+    """Parse a rate such as "1/10mins" or "3/1secs" into the seconds between two events. Raises ValueError."""
     number, slash, duration = text.partition("/")
     seconds = parse_duration(duration) if slash else 0.0
     if not number.strip().isdecimal() or int(number) == 0 or seconds <= 0:
@@ -165,9 +166,9 @@ COUNT: FlagKind[int] = FlagKind(_read_count, str)
 NUMBER: FlagKind[float] = FlagKind(_read_number, lambda value: f"{value:g}")
 SWITCH: FlagKind[bool] = FlagKind(_read_switch, lambda value: "true" if value else "false", is_switch=True)
 SWITCH_TEXT: FlagKind[str] = FlagKind(str, str, is_switch=True)
-"""A switch that has no effect. It is not parsed, and is shown as it was written."""
+"""The type of a boolean flag that is accepted but ignored. Its text is not parsed, and is shown as it was written."""
 RATE: FlagKind[float] = FlagKind(parse_rate, lambda seconds: f"1/{format_duration(seconds)}")
-"""A rate such as "1/10mins". The value is the number of seconds between one permit and the next."""
+"""A rate such as "1/10mins". The value is the number of seconds between one event and the next."""
 PERCENTAGE: FlagKind[float] = FlagKind(parse_percentage, lambda share: f"{share * 100:g}%")
 DURATION: FlagKind[float] = FlagKind(parse_duration, format_duration)
 """A duration such as "10mins". The value is in seconds."""

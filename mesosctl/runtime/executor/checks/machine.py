@@ -4,7 +4,10 @@ A Mesos task can have a check, whose results are only passed on to the framework
 task killed if it fails too often. As in Apache Mesos (src/checks/), the next attempt begins one interval after the end
 of the previous one. A check reports every change of its result. A health check reports its first success, every failure
 and every recovery, but failures do not count during the grace period until there has been a success. An attempt that
-never reached the task does not count at all.
+never reached the task (`NotTried`) does not count at all.
+
+Three labels of the task adjust its health check. `CHECK_STARTS_EARLY` adds attempts during the initial delay,
+`CHECK_REPORTS_EARLY` reports failures during the grace period, and `CHECK_HOST` sets the HTTP Host header.
 
 This module is synchronous and does no I/O. A `CheckProber` makes the attempts, and the time comes from a `Clock`.
 """
@@ -179,10 +182,12 @@ def _read_timing(check: CheckInfo | HealthCheck) -> _Timing:
 
 
 class _CheckLoop:
-    """Probes a target repeatedly, one attempt at a time, and passes the results to the callback `heard`.
+    """Probes a target repeatedly, one attempt at a time, and passes the results to a callback.
 
-    With `starts_early`, it also makes attempts during the initial delay, until one succeeds. Failures of these early
-    attempts are not passed on.
+    That callback, `heard`, gets each result together with the reason why the task did not answer, if there is one.
+
+    With `starts_early`, the loop also makes attempts during the initial delay, until one succeeds. Failures of these
+    early attempts are not passed on.
     """
 
     def __init__(
@@ -204,6 +209,7 @@ class _CheckLoop:
         self._give_up: GiveUp | None = None
         """The function that cancels the attempt in progress, if there is one."""
         self._paused = False
+        # Attempts that begin before this time are early ones. Minus infinity means that there are none, or no more.
         self._early_until = clock.monotonic() + timing.delay if starts_early else -math.inf
         self._is_early_attempt = False
 

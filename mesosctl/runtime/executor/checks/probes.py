@@ -1,7 +1,8 @@
 """Makes single attempts of a task's checks with asyncio: runs a command, sends an HTTP GET, or opens a TCP connection.
 
 `machine` decides when to make an attempt. `LoopProber` serves an executor that can start commands itself.
-`IndirectProber` serves one that must ask the agent or the Docker engine to start them.
+`IndirectProber` serves one that must ask the agent or the Docker engine to start them. If that program is down, the
+result is a `NotTried`, which does not count as a failure of the task.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ class LoopProber:
     async def _run_attempt(self, target: Target, done: ResultHandler) -> None:
         """Make one attempt, and call `done` with the result.
 
-        An error is the result False for a TCP check, and means "no result" for the other kinds.
+        After an error, the result is False for a TCP check, and None ("no result") for the other kinds.
         """
         try:
             result = await self._try_target(target)
@@ -171,12 +172,13 @@ def _resolve_redirect(url: str, location: str, host_name: str | None) -> str | N
     """Return the URL to request after a redirect, or None if the redirect itself counts as the task's response."""
     requested, target = urlsplit(url), urlsplit(urljoin(url, location))
     if target.netloc not in (requested.netloc, host_name):
-        # A check with a host name must not follow a redirect to another public name. That leads to the ingress, where
-        # the app's previous release would answer instead of this task.
+        # A check with a host name must not follow a redirect to another public name. Such a name leads to the cluster's
+        # load balancer (the ingress), where the app's previous release would answer instead of this task.
         return None if host_name else target.geturl()
     if target.scheme != requested.scheme:
         # The app expects a proxy to provide TLS. Its own port cannot speak both protocols.
         return None
+    # Keep connecting to the task's own address, even if the redirect names `host_name`.
     return target._replace(netloc=requested.netloc).geturl()
 
 
@@ -210,4 +212,5 @@ async def _request_status(url: str, host_name: str | None) -> tuple[int, str | N
     if not version.startswith("HTTP/"):
         raise ValueError("The response is not HTTP")
     headers = {name.lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
+    # The rest of the status line begins with the three digits of the status.
     return int(rest[:3]), headers.get("location")

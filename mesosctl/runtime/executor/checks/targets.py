@@ -52,7 +52,7 @@ class NotTried(Enum):
     """The reason why an attempt never reached the task, and therefore says nothing about its health."""
 
     NO_AGENT = auto()
-    """The agent, which runs the check commands of a pod, was down or frozen, or its certificate had expired."""
+    """The agent, which runs the check commands of a pod, was down or frozen, or the agent's certificate had expired."""
     NO_ENGINE = auto()
     """The Docker engine, which runs the check commands in its containers, was down, starting or frozen."""
 
