@@ -85,7 +85,8 @@ def _extract_zip(archive: IO[bytes], tree: SandboxTree) -> None:
     """Unpack a zip file. Members without Unix permissions get 755 (directories) or 644 (files)."""
     with zipfile.ZipFile(archive) as packed:
         for member in packed.infolist():
-            name, mode = _decode_zip_name(member), member.external_attr >> 16
+            name = _decode_zip_name(member)
+            mode = member.external_attr >> 16  # the upper half holds the Unix mode, if there is one
             if name.endswith("/"):
                 tree.create_directory(name, mode & 0o777 or 0o755, _read_zip_time(member))
             elif stat.S_ISLNK(mode):

@@ -35,7 +35,8 @@ def download(uri: str, file: IO[bytes], stall_seconds: float, frameworks_home: s
     A download is aborted when no data arrives for `stall_seconds`. A relative path is looked up in the directory
     `frameworks_home`.
     """
-    redacted_uri, proxy_recorder = without_login(uri), _ProxyRecorder()
+    redacted_uri = without_login(uri)  # without user and password
+    proxy_recorder = _ProxyRecorder()
     try:
         scheme = urlsplit(redacted_uri).scheme if "://" in redacted_uri else ""
         if scheme in _REMOTE_SCHEMES:
@@ -95,10 +96,12 @@ class _ProxyRecorder(urllib.request.BaseHandler):
     """The proxy's host and port, or "" for a direct connection."""
 
     def default_open(self, request: urllib.request.Request) -> None:
+        """Record the proxy. urllib calls this for every request, and goes on to the next handler."""
         server = request.full_url.partition("://")[2].partition("/")[0]
-        address = urllib.request.getproxies().get(urlsplit(request.full_url).scheme, "")
+        proxy_url = urllib.request.getproxies().get(urlsplit(request.full_url).scheme, "")
         is_direct = urllib.request.proxy_bypass(server)
-        self.proxy = "" if is_direct else address.rpartition("@")[2].rpartition("://")[2].rstrip("/")
+        # Remove the credentials and the scheme from the proxy's URL.
+        self.proxy = "" if is_direct else proxy_url.rpartition("@")[2].rpartition("://")[2].rstrip("/")
 
 
 def _build_request(uri: str) -> urllib.request.Request:
@@ -145,8 +148,9 @@ def _is_same_server(before: str, after: str) -> bool:
     A change from http to https on the default ports also counts as the same server.
     """
     old, new = urlsplit(before), urlsplit(after)
-    services = [(url.scheme, url.port or _DEFAULT_PORTS.get(url.scheme)) for url in (old, new)]
-    return old.hostname == new.hostname and (services[0] == services[1] or services == [("http", 80), ("https", 443)])
+    old_service, new_service = ((url.scheme, url.port or _DEFAULT_PORTS.get(url.scheme)) for url in (old, new))
+    is_upgrade_to_https = old_service == ("http", 80) and new_service == ("https", 443)
+    return old.hostname == new.hostname and (old_service == new_service or is_upgrade_to_https)
 
 
 def _describe_error(error: Exception) -> str:

@@ -56,6 +56,7 @@ def basename(uri: str) -> str:
     uri = without_login(uri)
     _, separator, path = uri.rpartition("://")
     name = path.rpartition("/")[2]
-    if name in ("", ".", "..") or "\0" in name or (separator and "/" not in path):
+    has_only_host = bool(separator) and "/" not in path
+    if name in ("", ".", "..") or "\0" in name or has_only_host:
         raise FetchError(f"Malformed URI '{uri}': it has no file name")
     return name

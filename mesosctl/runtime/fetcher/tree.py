@@ -171,7 +171,10 @@ class SandboxTree:
 
         if stat.S_ISLNK(mode) and path not in self._links:
             raise FetchError(f"'{name}' would replace a volume")
-        (os.rmdir if stat.S_ISDIR(mode) else os.unlink)(path)
+        if stat.S_ISDIR(mode):
+            os.rmdir(path)
+        else:
+            os.unlink(path)
 
         self._directories.pop(path, None)
         self._links.discard(path)

@@ -64,7 +64,8 @@ def harmless(reason: str, *names: str, **defaults: str | None) -> dict[str, Igno
 
     `names` are flags without a default, and `defaults` maps the other flags to their defaults.
     """
-    return {name: IgnoredFlag(reason, True, default) for name, default in (dict.fromkeys(names) | defaults).items()}
+    all_defaults = dict.fromkeys(names) | defaults
+    return {name: IgnoredFlag(reason, is_harmless=True, default=default) for name, default in all_defaults.items()}
 
 
 def unsupported(reason: str, *names: str, **defaults: str | None) -> dict[str, IgnoredFlag]:
@@ -72,7 +73,8 @@ def unsupported(reason: str, *names: str, **defaults: str | None) -> dict[str, I
 
     `names` are flags without a default, and `defaults` maps the other flags to their defaults.
     """
-    return {name: IgnoredFlag(reason, False, default) for name, default in (dict.fromkeys(names) | defaults).items()}
+    all_defaults = dict.fromkeys(names) | defaults
+    return {name: IgnoredFlag(reason, is_harmless=False, default=default) for name, default in all_defaults.items()}
 
 
 class FlagError(Exception):
@@ -249,6 +251,7 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
 
 _COLUMN = 44
 """The column in which the help texts begin."""
+_LINE_WIDTH = 110
 
 
 def format_usage(flags: type[Flags], program: str) -> str:
@@ -258,7 +261,7 @@ def format_usage(flags: type[Flags], program: str) -> str:
         lines += _format_help_lines(declaration, flags.STYLE)
     if flags.ACCEPTED:
         names = ", ".join(sorted(flags.ACCEPTED))
-        lines += ["", *textwrap.wrap(f"Accepted, without effect: {names}", 110)]
+        lines += ["", *textwrap.wrap(f"Accepted, without effect: {names}", _LINE_WIDTH)]
     return "\n".join(lines) + "\n"
 
 
@@ -271,7 +274,7 @@ def _format_help_lines(declaration: Declaration, style: Style) -> Iterator[str]:
     if declaration.default is not None:
         note = f" (default: {declaration.default})"
 
-    first_line, *other_lines = textwrap.wrap(declaration.help + note, 110 - _COLUMN)
+    first_line, *other_lines = textwrap.wrap(declaration.help + note, _LINE_WIDTH - _COLUMN)
     if len(name) < _COLUMN:
         yield f"{name:<{_COLUMN}}{first_line}"
     else:

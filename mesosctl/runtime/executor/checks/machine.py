@@ -101,14 +101,13 @@ def make_empty_check_status(check: CheckInfo | None) -> CheckStatusInfo | None:
 
 def make_check_status(check: CheckInfo, result: Result) -> CheckStatusInfo:
     """Wrap a result in the Mesos message for the check's type."""
-    status = CheckStatusInfo
     match check.type:
         case CheckInfo.Type.COMMAND:
-            return status(type=check.type, command=status.Command(result))
+            return CheckStatusInfo(type=check.type, command=CheckStatusInfo.Command(result))
         case CheckInfo.Type.HTTP:
-            return status(type=check.type, http=status.Http(result))
+            return CheckStatusInfo(type=check.type, http=CheckStatusInfo.Http(result))
         case _:
-            return status(type=check.type, tcp=status.Tcp(None if result is None else bool(result)))
+            return CheckStatusInfo(type=check.type, tcp=CheckStatusInfo.Tcp(None if result is None else bool(result)))
 
 
 class _Check:
@@ -234,7 +233,9 @@ class _CheckLoop:
         self._give_up = self._prober.probe(self._target, self._on_attempt_done)
 
     def _on_timeout(self) -> None:
-        self._on_attempt_done(self._cancel_attempt(), f"No answer within {self._timing.timeout:g} s")
+        # The result is None, which counts as a failure, or a `NotTried` if the attempt had not reached the task.
+        result = self._cancel_attempt()
+        self._on_attempt_done(result, f"No answer within {self._timing.timeout:g} s")
 
     def _on_attempt_done(self, result: Result | NotTried, problem: str = "") -> None:
         """Schedule the next attempt, and pass the result on unless it does not count."""

@@ -138,7 +138,8 @@ def _cancel(task: asyncio.Task[None]) -> None:
 
 
 def _make_url(target: HttpTarget, host: str) -> str:
-    path = target.path if target.path.startswith(("/", "?")) or not target.path else f"/{target.path}"
+    needs_slash = bool(target.path) and not target.path.startswith(("/", "?"))
+    path = f"/{target.path}" if needs_slash else target.path
     return f"{target.scheme}://{format_host_and_port(host, target.port)}{path}"
 
 
