@@ -73,7 +73,8 @@ def _find_gaps_in_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[Firewall
 def _find_gaps_in_rules(firewall: FirewallFacts, zones: list[Zone]) -> Iterator[FirewallGap]:
     """Yield a gap for each ufw rule, and each rich rule in these firewalld zones, that admits any source address.
 
-    The rules that mesosctl has added are left out, because `bootstrap` removes them once they are no longer needed.
+    The rules that mesosctl has added are left out, because `mesosctl bootstrap` removes them once they are no longer
+    needed. Of firewalld's rules, only those of the runtime configuration count.
     """
     zone_names = {zone.name for zone in zones}
     for rule in sorted(firewall.present - firewall.denied - set(firewall.added)):

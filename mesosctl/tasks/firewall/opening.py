@@ -18,7 +18,8 @@ TITLE = "Firewall"
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the commands that report problems with the host's firewall, and add its missing rules.
 
-    If firewalld does not respond, the first command fails. Other problems are only shown as notes.
+    If firewalld does not respond, the first command fails. Other problems are only shown as notes. The host runs a
+    command's `apply` only if its `check` fails.
     """
     firewall, commands = facts.firewall, list[Resource]()
     messages = [f"{problem}; {fix}" for problem, fix in find_firewall_problems(cluster, host, facts)]

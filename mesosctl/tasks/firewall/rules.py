@@ -1,8 +1,10 @@
 """Computes the firewall rules that a host needs for the cluster, and compares them with those that it has.
 
 `tasks/ports.py` lists the ports of each host. A "public" port is opened to everybody. Any other port is opened only to
-its "callers", the hosts of the cluster that connect to it. Both ufw and firewalld are supported. firewalld needs each
-rule twice: in its runtime configuration and in its permanent one.
+its "callers", the hosts of the cluster that connect to it. A port's `span` is its number or range as text.
+
+Both ufw and firewalld are supported. A rule's "store" is where it is kept: in ufw, or in firewalld's runtime or
+permanent configuration. firewalld needs each rule in both of its stores.
 
 This module changes nothing. `opening` and `closing` turn its results into commands.
 """
@@ -31,7 +33,7 @@ def is_managed(cluster: Cluster) -> bool:
 def is_public(cluster: Cluster, host: Host, port: Port) -> bool:
     """Return whether the port should be open to everybody.
 
-    That applies to ports for users, unless the service behind the port accepts changes without a password. Only the
+    A port is public if users connect to it, unless the service behind it accepts changes without a password. Only the
     cluster's own hosts may reach such a service.
     """
     services = (component for component in components.list_components(host) if component.service == port.program)
@@ -56,7 +58,7 @@ def build_fact_variables(cluster: Cluster) -> dict[str, str]:
 def list_unresolved_callers(cluster: Cluster, host: Host) -> list[str]:
     """Return the names of the host's callers whose IP addresses are unknown.
 
-    These cannot get a rule, because firewalls do not accept host names.
+    These cannot get a rule, because firewalls do not accept host names. A host's `ip` is still a name in that case.
     """
     roles = frozenset(role for port in ports.list_incoming_ports(cluster, host) for role in port.callers)
     return [
@@ -108,8 +110,8 @@ def _build_firewalld_rules(
     """Return the runtime and permanent firewalld rules that open a port.
 
     A public port is opened to everybody in `own_zones`, the zones of the host's interfaces. firewalld may assign a
-    caller to another zone by its address, so that caller still needs a rule there. A zone that accepts all traffic gets
-    no rules.
+    caller to another zone by its address, so that caller still needs a rule in the other zone. A zone that accepts all
+    traffic gets no rules.
     """
     open_zones = own_zones if public else []
     openings = [(zone, source) for zone in open_zones for source in (ANY_IPV4, ANY_IPV6)]
@@ -175,6 +177,7 @@ def _find_zones_for_source(address: str, zones: Iterable[Zone], own_zones: list[
     """
     is_bound = False
     for zone in zones:
+        # Each result is True, False, or None for "unknown".
         matches = [_contains(source, address) for source in zone.sources]
         is_bound = is_bound or True in matches
         if True in matches or None in matches:

@@ -82,10 +82,10 @@ def build_acme_settings(cluster: Cluster, host: Host, acme: Acme, own_certificat
 
 
 def report_failed_orders(certificates: Sequence[AcmeCertificate]) -> Iterator[Problem]:
-    """Yield a problem for each reason why orders have failed. Host names with the same reason share one.
+    """Yield a problem for each reason why orders have failed. Host names with the same reason share a problem.
 
-    Failed renewals come first, sorted by expiry, and then names that never had a certificate. After `_SHOWN` reasons,
-    one last problem counts the remaining names.
+    Failed renewals come first, sorted by expiry, and then names that never had a certificate. After
+    `_MAX_REPORTED_REASONS` reasons, one last problem counts the remaining names.
     """
     by_reason: dict[str, list[AcmeCertificate]] = {}
     for certificate in sorted(certificates, key=lambda certificate: (not certificate.until, certificate.until)):

@@ -3,6 +3,8 @@
 The ingress is an HAProxy that makes Marathon's apps reachable under host names and service ports. On each ingress host,
 a controller configures HAProxy and writes a status file. Most of this module reads that file into an `IngressState`,
 and combines the states of all hosts into an `IngressHealth`. `COMPONENT`, at the end, is what the commands use.
+
+"Trouble" concerns the ingress itself, and makes it unhealthy. The "problems" in its state concern single apps.
 """
 
 from __future__ import annotations
@@ -54,6 +56,7 @@ class IngressState:
     """Problems of single apps, such as tasks that HAProxy cannot reach."""
     busy_ports: tuple[BusyPort, ...] = ()
     acme: tuple[AcmeCertificate, ...] = ()
+    """The certificates that the ingress obtains from an ACME server, such as Let's Encrypt."""
 
     @property
     def state(self) -> RoleState:
@@ -83,7 +86,9 @@ class IngressHealth:
         return not self.missing and not self.trouble
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the ingress's line in the summary of `status`."""
+        """Return the ingress's line in the summary of `status`. `unasked`, the hosts that did not respond, is not
+        needed.
+        """
         if not self.addresses:
             return Description("not serving", level="bad", missing=self.missing, trouble=self.trouble)
 
@@ -100,10 +105,10 @@ class IngressHealth:
 
 
 def build_status_script(cluster: Cluster, host: Host) -> str:
-    """Return shell code that prints the controller's status file, under a key that tells whether HAProxy responds.
+    """Return shell code that prints the controller's status file, under a key that says whether HAProxy responds.
 
-    The file is useful even if HAProxy does not respond. The controller keeps running while another program has the HTTP
-    port, and then reports which program that is.
+    `tell KEY VALUE` prints a value for `parse_status`. The file is useful even if HAProxy does not respond. The
+    controller keeps running while another program has the HTTP port, and then reports which program that is.
     """
     report = f'"$(cat {service.STATUS_FILE} 2>/dev/null)"'
     is_responding = service.build_response_test(cluster)
@@ -157,6 +162,7 @@ def judge_ingress(cluster: Cluster, hosts: Sequence[HostStatus]) -> IngressHealt
     if not statuses:
         return None
 
+    # A host's `standings` are the states that its services have reported, by role.
     standings = {name: status.standings.get(Role.INGRESS) for name, status in statuses.items()}
     states = {name: state for name, state in standings.items() if isinstance(state, IngressState)}
     serving = {name: state for name, state in states.items() if state.serving}
@@ -195,6 +201,7 @@ def _describe_rollback_loss(cluster: Cluster) -> str:
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the ingress's folder and files for `reset` to remove, if mesosctl has ever set it up on the host."""
+    # `ownership.paths` are the files and folders that mesosctl has written on the host.
     if service.FOLDER not in facts.ownership.paths:
         return []
     files = (service.UNIT, *service.list_managed_files(facts))

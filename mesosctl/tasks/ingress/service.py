@@ -1,8 +1,11 @@
 """Installs and configures the ingress on a host, or removes it from a host that has lost that role.
 
 The ingress makes Marathon's apps reachable under host names and service ports. It consists of the distribution's
-HAProxy and of a controller from mesosctl's runtime, which runs HAProxy within its own systemd unit. The controller
-reloads its settings and certificates when they change, so only a new release restarts it.
+HAProxy and of a controller, a program of mesosctl's own that runs HAProxy within the controller's systemd unit. The
+controller reloads its settings and certificates when they change, so only a new release restarts it.
+
+`Facts` are what a host has reported about itself. `cluster.vault` has the certificates and passwords of a secured
+cluster, and is None in any other.
 
 No SELinux boolean such as `haproxy_connect_any` is needed. Under Fedora's policy, the controller and its HAProxy run as
 `unconfined_service_t`, not as `haproxy_t`.
@@ -89,7 +92,7 @@ def list_managed_files(facts: Facts) -> list[str]:
 
 
 def build_response_test(cluster: Cluster) -> str:
-    """Return a shell command that succeeds if the host's HAProxy responds to a request."""
+    """Return a shell command that succeeds if the host's HAProxy responds, with its page for unknown host names."""
     request = make_request_command("127.0.0.1", str(cluster.settings(Ingress).http_port), "/")
     return f"{request} | grep -q '^No app has this host name'"
 
@@ -98,7 +101,7 @@ def build_certificate_files(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the PEM files that the ingress serves, by path. Each has a certificate chain and its private key.
 
     The order matters, because a host name gets the first valid certificate that covers it. The inventory's certificates
-    come first, and the one from the cluster's own CA last.
+    come first, and the certificate from the cluster's own CA last.
     """
     declared = enumerate(cluster.settings(Ingress).certificates, 1)
     chains = {f"{FOLDER}/certificate-{number}.pem": f"{secret.reveal()}\n" for number, secret in declared}
@@ -108,7 +111,7 @@ def build_certificate_files(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def _render_settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
-    """Return the text of the controller's settings.json. `chains` are the paths of the certificate files."""
+    """Return the text of the controller's settings.json."""
     declared, marathon = cluster.settings(Ingress), cluster.marathon
     scheme = "https" if marathon.https_only else "http"
     other_ports = (port for port in ports.list_incoming_ports(cluster, host) if port.program != SERVICE)
@@ -147,8 +150,9 @@ def _render_identity(cluster: Cluster, host: Host) -> str:
 
 
 def _render_policy(cluster: Cluster) -> str:
-    """Return the text of policy.json. These settings have their own file because release 0.3 rejects them in
-    settings.json.
+    """Return the text of policy.json.
+
+    These settings have their own file because release 0.3 of mesosctl rejects them in settings.json.
     """
     declared = cluster.settings(Ingress)
     document = {
@@ -181,7 +185,7 @@ def can_run_haproxy(facts: Facts) -> bool:
 
 
 def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
-    """Yield a problem if the host's OS is too old for the ingress, or if it runs a Marathon that is not mesosctl's."""
+    """Yield a problem if the host's OS is too old for the ingress, or if the operator has installed its Marathon."""
     if host.has(Role.INGRESS) and not can_run_haproxy(facts):
         yield Problem(
             "ingress-system",

@@ -43,7 +43,7 @@ from mesosctl.tasks.status import (
 
 _APPS = ("service.mesosphere.marathon.app.count", "marathon.apps.active.gauge")
 _TASKS = ("service.mesosphere.marathon.task.running.count", "marathon.instances.running.gauge")
-"""`_APPS` and `_TASKS` each have the name of a metric before Marathon 1.7, and its name since then."""
+"""These two tuples each have the name of a metric before Marathon 1.7, and its name since then."""
 
 
 @frozen(kw_only=True)
@@ -61,8 +61,9 @@ class MarathonState:
     set_aside: tuple[Problem, ...] = ()
     """A problem for each stored item that Marathon has set aside, because it cannot act on it."""
     held_apps: tuple[HeldApp, ...] | None = None
-    """Apps and pods that are kept stopped since a backup was restored. None if this Marathon is too old to list
-    them.
+    """Apps and pods that are kept stopped since a backup was restored.
+
+    This is None if this Marathon is too old to list them.
     """
     blocked_jobs: tuple[BlockedJob, ...] = ()
     """Jobs that miss their runs because of an unreachable agent."""
@@ -86,7 +87,10 @@ class MarathonHealth:
     apps: int
     tasks: int
     subscribed: bool | None = None
-    """Whether Marathon is subscribed to the leading master, or None if that is unknown. Otherwise no task can start."""
+    """Whether Marathon is subscribed to the leading master, or None if that is unknown.
+
+    No task can start while Marathon is not subscribed.
+    """
     troubled: tuple[Diagnosis, ...] = ()
     """Apps and pods that are failing, waiting or unhealthy. They do not make Marathon unhealthy."""
     held_apps: tuple[HeldApp, ...] | None = None
@@ -116,6 +120,9 @@ def build_status_script(cluster: Cluster, host: Host) -> str:
 
     On the leader, which alone knows the apps and tasks, it also prints their numbers, the diagnoses of apps in trouble,
     and the items that are set aside.
+
+    `tell KEY VALUE` prints a value for `parse_status`, and `metrics PATTERN` prints the matching metrics. Before that,
+    `sed` replaces each `{"value": N}` with N. `pack_output` compresses a response into one word.
     """
     return f"""\
 _standing=$({service.build_role_query(cluster, host)})
@@ -199,13 +206,13 @@ def _find_subscribed_frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] 
 
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the files and links that `reset` must remove, for every home directory that Marathon has had on the
-    host.
-    """
+    """Return the files and links that `reset` must remove, for each home folder that Marathon has had on the host."""
     leftovers: list[Resource] = []
     for home in dict.fromkeys((*facts.mesos.homes, cluster.marathon.home)):
         former_cluster = replace(cluster, marathon=replace(cluster.marathon, home=home))
+        # For a host without roles, `configuration.resources` returns the removal of Marathon's files.
         leftovers += configuration.resources(former_cluster, replace(host, roles=frozenset()), facts)
+        # These are the links into mesosctl's own Marathon, as installed with its own Mesos or next to Apache's.
         leftovers += [package.all_links(part, home) for part in (package.MARATHON, package.MARATHON_ALONE)]
     return leftovers
 

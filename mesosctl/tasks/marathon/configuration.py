@@ -2,11 +2,11 @@
 
 The install guide's chapter "Marathon" inserts the path of the native library and the flags into `bin/start`. But that
 file belongs to Marathon, and the next release replaces it. So mesosctl writes a wrapper, `bin/start-marathon`, which
-sets the variables and calls `bin/start` with the flags. This works for both Apache's Marathon and the "bundled" one of
-mesosctl's own runtime.
+sets the variables and calls `bin/start` with the flags. This works for both Apache's Marathon and mesosctl's own
+implementation, which is called "bundled".
 
 The module `flags` decides the values. Credentials are passed in the environment (`MARATHON_X` stands for `--x`), so
-that the process list does not show them.
+that the process list does not show them. A file with `notify=(NAME,)` restarts Marathon when it changes.
 """
 
 from __future__ import annotations
@@ -113,7 +113,8 @@ def _build_credentials_file(cluster: Cluster, variables: Mapping[str, str]) -> R
 def _build_keystore(cluster: Cluster, host: Host) -> Resource:
     """Return the resource that installs the keystore with Marathon's certificate, or removes it if none is needed.
 
-    Only a secured cluster has one. A keystore is binary and a `File` holds text, so a command writes it.
+    Only a secured cluster has a keystore. It comes from `cluster.vault`, which has the cluster's certificates. A
+    keystore is binary and a `File` holds text, so a command writes it.
     """
     path = cluster.marathon.keystore
     certified = cluster.vault.hosts.get(host.name) if cluster.vault else None
@@ -126,6 +127,8 @@ def _build_keystore(cluster: Cluster, host: Host) -> Resource:
     has_content = f"echo '{digest}  {path}' | sha256sum -c --status - 2>/dev/null"
     is_private = f'[ "$(stat -L -c %a {file})" = 600 ] && [ -O {file} ]'
 
+    # The host's manifest lists the files that mesosctl has created. The shell function `record` adds a line to it, and
+    # `forget` removes one. `ascend` deletes the empty folders that mesosctl has created above a file.
     record_if_new = f"{{ [ -e {file} ] || record {manifest_line}; }}"
     write = f"printf %s {certified.keystore} | base64 -d >{file}.new && chmod 600 {file}.new"
     return FileCommand(

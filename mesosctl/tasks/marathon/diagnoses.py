@@ -27,7 +27,7 @@ def read_diagnoses(packed_response: str) -> tuple[Diagnosis, ...]:
 def read_held_apps(packed_response: str) -> tuple[HeldApp, ...] | None:
     """Return the apps that are kept stopped since a backup was restored, from a packed response.
 
-    Returns None for releases before 0.7, which do not list them.
+    Returns None for releases of mesosctl before 0.7, which do not list them.
     """
     try:
         return msgspec.convert(unpack_json_object(packed_response).get("heldApps"), tuple[HeldApp, ...])

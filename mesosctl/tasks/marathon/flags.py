@@ -1,8 +1,8 @@
 """Decides the command-line flags of the Marathon on a host.
 
 The module `configuration` writes them into Marathon's start script. Flags are dicts from name to value, in which a flag
-that takes no value has the value "". A host runs either Apache's Marathon or the "bundled" one of mesosctl's own
-runtime, and some flags depend on which.
+that takes no value has the value "". A host runs either Apache's Marathon or mesosctl's own implementation, which is
+called "bundled". Some flags depend on which of the two it runs.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
     """Return all flags of the host's Marathon, including those that depend on which Marathon it runs."""
     is_bundled = runs_bundled(cluster, host, facts)
     flags = task_user.marathon_flags(cluster, bundled=is_bundled)
+    # Long timeouts, so that tasks survive an outage of Marathon.
     flags |= patience.marathon_flags(bundled=is_bundled)
     flags |= limit_flags(cluster.marathon.limits)
     flags |= build_marathon_flags(cluster, host)
@@ -31,9 +32,11 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
     if has_own_marathon(cluster, host, facts):
         if "secret_keys" not in cluster.marathon.flags:
             flags.pop("secret_keys", None)
+        # `origins.edition` has the inventory keys whose values come from mesosctl's defaults.
         if "marathon.flags.enable_features" in cluster.origins.edition:
             del flags["enable_features"]
 
+    # The bundled Marathon must be told if the masters are Apache's.
     if is_bundled and cluster.mesos_kind is not MesosKind.BUNDLED:
         flags.setdefault("apache_mesos", "")
     return flags
@@ -62,5 +65,6 @@ def build_marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         flags["mesos_authentication_secret"] = authentication.credentials[authentication.marathon].reveal()
         switches["mesos_authentication"] = ""
 
+    # An empty value in `flags` means "not set", whereas a switch has no value by nature.
     with_values = {flag: value for flag, value in flags.items() if value}
     return {**with_values, **switches, **cluster.marathon.flags}

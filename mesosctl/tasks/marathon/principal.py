@@ -1,8 +1,9 @@
 """Helps to change Marathon's principal, the name with which it authenticates to the Mesos masters.
 
-The masters of Apache Mesos remember a framework's principal for as long as they know the framework, and refuse it under
-any other. This module detects that the principal changes, and builds the commands that make a master forget the old one
-and that wait for Marathon to register again. `operations/parts/principal.py` runs them in the right order.
+The masters of Apache Mesos remember a framework's principal for as long as they know the framework, and refuse the
+framework under any other principal. This module detects that the principal changes. It builds one command that makes a
+master forget the old principal, and one that waits for Marathon to register again. `operations/parts/principal.py` runs
+them in the right order. On the host, a command's `apply` runs only if its `check` fails.
 """
 
 from __future__ import annotations
@@ -47,9 +48,10 @@ def find_former_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> str |
 def build_forget_command(cluster: Cluster, host: Host, facts: Facts) -> Command:
     """Return the command that restarts the host's master if it knows Marathon only under an old principal.
 
-    Only the leading master knows frameworks, and it forgets them when it restarts. One framework with Marathon's name
-    and the declared principal is enough to pass the check, because a second Marathon, run as an app of the first, may
-    have the same name.
+    Only the leading master knows frameworks, and it forgets them when it restarts.
+
+    Several frameworks may have Marathon's name, because a second Marathon can run as an app of the first. So the check
+    passes as soon as one of them has the declared principal.
     """
     return Command(
         name=f"removal of Marathon's old principal from {mesos_service.MASTER}",
@@ -75,9 +77,7 @@ def build_registration_wait(cluster: Cluster, host: Host) -> Command:
 
 
 def _build_framework_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that prints a line for each framework with Marathon's name that the host's master
-    knows.
-    """
+    """Return a shell command that prints a line for each framework with Marathon's name on the host's master."""
     name = f'"name":{json.dumps(get_framework_name(cluster))}'
     return f"{mesos_service.build_frameworks_query(cluster, host)} | {_FRAMEWORKS} | grep -F {sh(name)}"
 

@@ -24,8 +24,8 @@ def build_flags(cluster: Cluster) -> dict[str, str]:
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the file of keys for a Marathon host, or its removal from a host that no longer has that role.
 
-    Keys are only ever added to the file. It is removed only together with Marathon, and only if the control machine has
-    all its keys.
+    Keys are only ever added to the file. The file is removed only together with Marathon, and only if the control
+    machine has a copy of every key in it.
     """
     keys_on_host = facts.mesos.secret_keys
     if not host.has(Role.MARATHON):

@@ -64,7 +64,7 @@ def build_metrics_query(cluster: Cluster, host: Host) -> str:
 
 def build_diagnoses_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the diagnoses of the apps and pods that are in trouble."""
-    # Releases before 0.4 ignore `troubled`, and need the statuses listed.
+    # Releases of mesosctl before 0.4 ignore `troubled`, and need the statuses listed.
     before_0_4 = "status=failing&status=waiting&status=unhealthy"
     return build_get_command(cluster, host, f"/v2/diagnoses?troubled=true&{before_0_4}")
 
