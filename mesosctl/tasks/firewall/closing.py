@@ -19,6 +19,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     obsolete = rules.list_obsolete_rules(cluster, host, facts)
     if not obsolete:
         return []
+
     name = f"{facts.firewall.active}: close {rules.summarize_rules(obsolete)}"
-    check, apply = edit.build_program("has_forgotten_rules", obsolete), edit.build_program("remove_rules", obsolete)
+    # The host keeps a list of the rules that mesosctl has added. The check passes once these rules are gone from it.
+    check = edit.build_program("has_forgotten_rules", obsolete)
+    apply = edit.build_program("remove_rules", obsolete)
     return [Command(name=name, check=check, apply=apply)]

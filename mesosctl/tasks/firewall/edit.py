@@ -25,4 +25,5 @@ def build_program(function: str, rules: Iterable[FirewallRule]) -> str:
         groups.setdefault((rule.store, rule.zone), []).append(f"{rule.ports},{rule.source}")
 
     functions = without_comments(importlib.resources.files("mesosctl").joinpath("tasks/firewall/edit.sh").read_text())
-    return functions + " &&\n".join(shlex.join((function, *place, *words)) for place, words in groups.items())
+    calls = [shlex.join((function, store, zone, *words)) for (store, zone), words in groups.items()]
+    return functions + " &&\n".join(calls)

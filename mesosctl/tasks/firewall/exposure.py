@@ -32,7 +32,9 @@ class FirewallGap(NamedTuple):
         first, _, last = self.span.partition("-")
         if not f"{first}{last}".isdigit():
             return False
-        return int(first) <= max(port.number, port.last) and port.number <= int(last or first)
+        gap_start, gap_end = int(first), int(last or first)
+        port_end = max(port.number, port.last)  # `port.last` is 0 unless the port is a range
+        return gap_start <= port_end and port.number <= gap_end
 
 
 class ExposedPort(NamedTuple):
@@ -60,14 +62,18 @@ def find_exposed_ports(cluster: Cluster, host: Host, facts: Facts) -> Iterator[E
 
 def _find_gaps_in_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[FirewallGap]:
     """Yield a gap for each TCP port that a firewalld zone opens, by a service or directly."""
-    place = f"in firewalld's zone {zone.name}"
-    remove = f"run `firewall-cmd --zone={zone.name} --remove-{{}}` with and without --permanent"
+    in_zone = f"in firewalld's zone {zone.name}"
+    remedy_template = f"run `firewall-cmd --zone={zone.name} --remove-{{}}` with and without --permanent"
     for service, span in firewall.service_ports:
         if service in zone.services:
-            yield FirewallGap(span, f"the service {service} {place}", remove.format(f"service={service}"))
-    for entry in zone.ports:
-        if entry.endswith("/tcp"):
-            yield FirewallGap(entry.removesuffix("/tcp"), f"{entry} {place}", remove.format(f"port={entry}"))
+            yield FirewallGap(span, f"the service {service} {in_zone}", remedy_template.format(f"service={service}"))
+    for port_and_protocol in zone.ports:
+        if port_and_protocol.endswith("/tcp"):
+            yield FirewallGap(
+                port_and_protocol.removesuffix("/tcp"),
+                f"{port_and_protocol} {in_zone}",
+                remedy_template.format(f"port={port_and_protocol}"),
+            )
 
 
 def _find_gaps_in_rules(firewall: FirewallFacts, zones: list[Zone]) -> Iterator[FirewallGap]:
@@ -77,7 +83,8 @@ def _find_gaps_in_rules(firewall: FirewallFacts, zones: list[Zone]) -> Iterator[
     needed. Of firewalld's rules, only those of the runtime configuration count.
     """
     zone_names = {zone.name for zone in zones}
-    for rule in sorted(firewall.present - firewall.denied - set(firewall.added)):
+    allowing_rules = firewall.present - firewall.denied
+    for rule in sorted(allowing_rules - set(firewall.added)):
         if rule.source not in (ANY_IPV4, ANY_IPV6):
             continue
         if rule.store == UFW:

@@ -21,7 +21,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     If firewalld does not respond, the first command fails. Other problems are only shown as notes. The host runs a
     command's `apply` only if its `check` fails.
     """
-    firewall, commands = facts.firewall, list[Resource]()
+    firewall = facts.firewall
+    commands: list[Resource] = []
     messages = [f"{problem}; {fix}" for problem, fix in find_firewall_problems(cluster, host, facts)]
     if firewall.firewalld_error and messages:
         commands.append(Command(name="firewalld answers", check="false", apply=f"echo {sh(messages[0])}; false"))
@@ -35,7 +36,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     if missing := rules.list_missing_rules(cluster, host, facts):
         name = f"{firewall.active}: open {rules.summarize_rules(missing)}"
-        check, apply = edit.build_program("has_rules", missing), edit.build_program("add_rules", missing)
+        check = edit.build_program("has_rules", missing)
+        apply = edit.build_program("add_rules", missing)
         commands.append(Command(name=name, check=check, apply=apply))
     return commands
 
@@ -53,10 +55,10 @@ def find_firewall_problems(cluster: Cluster, host: Host, facts: Facts) -> list[t
     if names := rules.list_unresolved_callers(cluster, host):
         fix = "bootstrap those hosts too, or give each its `address` in the inventory"
         obstacles.append((f"the firewall cannot admit names that do not resolve: {', '.join(names)}", fix))
-    if firewall.denied and (
-        denied := [rule for rule in rules.list_needed_rules(cluster, host, facts) if rule in firewall.denied]
-    ):
-        obstacles.append(
-            (f"ufw has a rule that denies {rules.summarize_rules(denied)}", "delete it, then run bootstrap")
-        )
+
+    if firewall.denied:
+        needed_rules = rules.list_needed_rules(cluster, host, facts)
+        if denied := [rule for rule in needed_rules if rule in firewall.denied]:
+            fix = "delete it, then run bootstrap"
+            obstacles.append((f"ufw has a rule that denies {rules.summarize_rules(denied)}", fix))
     return obstacles

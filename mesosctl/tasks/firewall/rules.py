@@ -73,18 +73,21 @@ def list_source_addresses(cluster: Cluster, caller: Host) -> list[str]:
 
     Loopback addresses and those in the inventory's `lost_hosts` are left out.
     """
-    texts = (caller.ip, *(caller.place.further_ips if caller.place else ()))
+    # A caller that is known by a name with several addresses may use any of them.
+    further_ips = caller.place.further_ips if caller.place else ()
     lost = {ipaddress.ip_address(text) for text in cluster.lost_hosts}
-    parsed = (ipaddress.ip_address(text.partition("%")[0]) for text in texts if is_address(text))
+    # Firewalls list an IPv6 address without a suffix such as `%eth0`.
+    parsed = (ipaddress.ip_address(text.partition("%")[0]) for text in (caller.ip, *further_ips) if is_address(text))
     return [str(address) for address in parsed if not address.is_loopback and address not in lost]
 
 
 def list_needed_rules(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     """Return the rules that the host's active firewalls need, or [] if mesosctl does not manage firewalls."""
-    firewall, rules = facts.firewall, list[FirewallRule]()
+    firewall = facts.firewall
     if not is_managed(cluster) or not firewall.active:
         return []
 
+    rules: list[FirewallRule] = []
     own_zones = find_host_zones(host, facts)
     for port in ports.list_incoming_ports(cluster, host):
         caller_addresses = [
@@ -101,7 +104,7 @@ def _build_ufw_rules(port: Port, callers: list[str], firewall: FirewallFacts, *,
     """Return the ufw rules that open a port to everybody if it is public, or else to the callers' addresses."""
     everybody = [ANY_IPV4, ANY_IPV6] if firewall.ufw_ipv6 else [ANY_IPV4]
     sources = everybody if public else callers
-    return [FirewallRule(UFW, "-", port.span, source) for source in sources]
+    return [FirewallRule(store=UFW, zone="-", ports=port.span, source=source) for source in sources]
 
 
 def _build_firewalld_rules(
@@ -154,16 +157,20 @@ def list_obsolete_rules(cluster: Cluster, host: Host, facts: Facts) -> list[Fire
         return []
 
     needed_rules = set(list_needed_rules(cluster, host, facts))
-    active_rules = (rule for rule in firewall.added if (firewall.ufw if rule.store == UFW else firewall.zones))
+    has_firewalld = bool(firewall.zones)
+    active_rules = (rule for rule in firewall.added if (firewall.ufw if rule.store == UFW else has_firewalld))
     return [rule for rule in active_rules if rule not in needed_rules]
 
 
 def find_host_zones(host: Host, facts: Facts) -> list[Zone]:
     """Return the firewalld zones of the network interfaces on which the cluster reaches this host."""
     firewall = facts.firewall
-    # Use the interface that has the host's address. If that is unknown or the loopback interface, any interface except
-    # Docker's may be the one.
-    devices = {firewall.devices.get(host.ip, "lo")} - {"lo"} or set(firewall.devices.values()) - {"lo", "docker0"}
+    if host.ip in firewall.devices and firewall.devices[host.ip] != "lo":
+        devices = {firewall.devices[host.ip]}
+    else:
+        # The host's address is on no known interface, or on loopback. The cluster may then use any except Docker's.
+        devices = set(firewall.devices.values()) - {"lo", "docker0"}
+
     zone_by_device = {device: zone.name for zone in firewall.zones for device in zone.interfaces}
     zone_names = {zone_by_device.get(device, firewall.default_zone) for device in devices} or {firewall.default_zone}
     return [zone for zone in firewall.zones if zone.name in zone_names]
@@ -175,14 +182,14 @@ def _find_zones_for_source(address: str, zones: Iterable[Zone], own_zones: list[
     A zone whose sources include the address takes precedence over `own_zones`, the zones of the host's interfaces. If
     it is unknown whether a zone's sources match, that zone is yielded as well.
     """
-    is_bound = False
+    has_zone_by_source = False
     for zone in zones:
         # Each result is True, False, or None for "unknown".
         matches = [_contains(source, address) for source in zone.sources]
-        is_bound = is_bound or True in matches
+        has_zone_by_source = has_zone_by_source or True in matches
         if True in matches or None in matches:
             yield zone
-    if not is_bound:
+    if not has_zone_by_source:
         yield from own_zones
 
 

@@ -60,7 +60,8 @@ def build_acme_settings(cluster: Cluster, host: Host, acme: Acme, own_certificat
 
     `own_certificates` are the paths of the certificates that the operator has provided in the inventory.
     """
-    proxy, port = cluster.proxy, cluster.settings(Ingress).http_port
+    proxy = cluster.proxy
+    port = cluster.settings(Ingress).http_port
     other_hosts = (peer for peer in cluster.with_role(Role.INGRESS) if peer.name != host.name)
 
     environment = {}
@@ -92,14 +93,15 @@ def report_failed_orders(certificates: Sequence[AcmeCertificate]) -> Iterator[Pr
         if certificate.failure:
             by_reason.setdefault(certificate.reason, []).append(certificate)
 
-    for first, *others in list(by_reason.values())[:_SHOWN]:
+    groups = list(by_reason.values())
+    for first, *others in groups[:_SHOWN]:
         also = f" (and {plural(len(others), 'other name')})" if others else ""
         retry = f"{datetime.fromtimestamp(first.next_order, UTC):%Y-%m-%d %H:%M} UTC"
         message = f"{_describe_certificate(first)}{also}: {first.reason}; next attempt at {retry}"
         yield Problem(CAUSE, (), printable(message), _FIXES.get(first.failure, ""))
 
-    if more := sum(len(names) for names in list(by_reason.values())[_SHOWN:]):
-        message = f"the orders for {plural(more, 'other name')} have failed too"
+    if remaining_names := sum(len(group) for group in groups[_SHOWN:]):
+        message = f"the orders for {plural(remaining_names, 'other name')} have failed too"
         yield Problem(CAUSE, (), message, "mesosctl status --output json lists them")
 
 

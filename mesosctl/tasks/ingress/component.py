@@ -195,7 +195,7 @@ def build_url(cluster: Cluster, host: Host) -> str:
 
 
 def _describe_rollback_loss(cluster: Cluster) -> str:
-    hosts = host_list([host.name for host in cluster.with_role(Role.INGRESS)], 60)
+    hosts = host_list([host.name for host in cluster.with_role(Role.INGRESS)], width=60)
     return f"the previous version has no ingress: {hosts} will stop working as one; remove that role from the inventory"
 
 

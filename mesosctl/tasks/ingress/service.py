@@ -38,9 +38,12 @@ TITLE = "Ingress"
 
 SERVICE = runtime_programs.INGRESS.service
 UNIT = f"/etc/systemd/system/{SERVICE}.service"
-FOLDER, RUN_DIR = f"/etc/{SERVICE}", f"/run/{SERVICE}"
-SETTINGS_FILE, STATUS_FILE = f"{FOLDER}/settings.json", f"{RUN_DIR}/status.json"
-IDENTITY_FILE, POLICY_FILE = f"{FOLDER}/identity.json", f"{FOLDER}/policy.json"
+FOLDER = f"/etc/{SERVICE}"
+RUN_DIR = f"/run/{SERVICE}"
+SETTINGS_FILE = f"{FOLDER}/settings.json"
+IDENTITY_FILE = f"{FOLDER}/identity.json"
+POLICY_FILE = f"{FOLDER}/policy.json"
+STATUS_FILE = f"{RUN_DIR}/status.json"
 PROBE = f"$(sed -n 's/^ExecStart=//p' {UNIT}) --probe"
 """A sh command that sends a request for each host name to a task, and prints the results as JSON."""
 DATA_ENTRIES = ("routes.json", ".routes.json.new", "acme/")
@@ -65,12 +68,15 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         removed = ServiceRemoved(name=SERVICE, manager=facts.init)
         return [removed, *(FileReverted(path=path) for path in (UNIT, *list_managed_files(facts)))]
 
-    chains, data_dir = build_certificate_files(cluster, host), cluster.settings(Ingress).data_dir
+    data_dir = cluster.settings(Ingress).data_dir
+    certificate_files = build_certificate_files(cluster, host)
     plain_files = {IDENTITY_FILE: _render_identity(cluster, host), POLICY_FILE: _render_policy(cluster)}
-    secret_files = {**chains, SETTINGS_FILE: _render_settings(cluster, host, list(chains))}
+    secret_files = {**certificate_files, SETTINGS_FILE: _render_settings(cluster, host, list(certificate_files))}
 
     unit = IngressUnit(cluster.name, f"{bundled_release(cluster)}/{runtime_programs.INGRESS.path}", SETTINGS_FILE)
     ready = f"[ -f {STATUS_FILE} ] && {build_response_test(cluster)}"
+    # Ingress hosts are restarted one at a time. This command prints `serving` once a host takes part again.
+    print_state = f"! {{ {ready}; }} || echo serving"
     return [
         *balancers.packages_for_role(cluster, Role.INGRESS, facts),
         Directory(path=FOLDER, mode="0700"),
@@ -81,8 +87,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
             for path, content in secret_files.items()
         ),
         *(FileReverted(path=path) for path in list_managed_files(facts) if path not in (*plain_files, *secret_files)),
-        File(path=UNIT, content=render(UNIT[1:], unit), notify=(SERVICE,)),
-        Service(name=SERVICE, manager=facts.init, ready=ready, member=f"! {{ {ready}; }} || echo serving", start=False),
+        File(path=UNIT, content=render(UNIT, unit), notify=(SERVICE,)),
+        Service(name=SERVICE, manager=facts.init, ready=ready, member=print_state, start=False),
     ]
 
 
@@ -110,7 +116,7 @@ def build_certificate_files(cluster: Cluster, host: Host) -> dict[str, str]:
     return chains
 
 
-def _render_settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
+def _render_settings(cluster: Cluster, host: Host, certificate_paths: list[str]) -> str:
     """Return the text of the controller's settings.json."""
     declared, marathon = cluster.settings(Ingress), cluster.marathon
     scheme = "https" if marathon.https_only else "http"
@@ -127,7 +133,7 @@ def _render_settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
         "run_dir": RUN_DIR,
         "http_port": declared.http_port,
         "https_port": declared.https_port,
-        "certificates": chains,
+        "certificates": certificate_paths,
         "service_ports": declared.ranges,
         "reserved_ports": [(port.number, port.last or port.number) for port in other_ports],
         "groups": declared.groups,
@@ -136,7 +142,9 @@ def _render_settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
     }
 
     if declared.acme:
-        document["acme"] = acme.build_acme_settings(cluster, host, declared.acme, chains[: len(declared.certificates)])
+        # The certificates from the inventory come first in the list.
+        inventory_certificates = certificate_paths[: len(declared.certificates)]
+        document["acme"] = acme.build_acme_settings(cluster, host, declared.acme, inventory_certificates)
     return json.dumps(document, indent=2) + "\n"
 
 
@@ -171,9 +179,11 @@ def _choose_marathon_login(cluster: Cluster, host: Host) -> str:
     In a secured cluster, each ingress host has an account with limited rights. Elsewhere, it uses Marathon's
     `http_credentials`.
     """
+    # `logins.flags` is empty unless Marathon has a file of accounts.
     if cluster.vault and logins.flags(cluster, Role.MARATHON):
         name = ingress_principal(host.name)
-        return f"{name}:{cluster.vault.derive_passwords(name)[0]}"
+        current_password = cluster.vault.derive_passwords(name)[0]
+        return f"{name}:{current_password}"
     return cluster.marathon.flags.get("http_credentials", "")
 
 
@@ -181,7 +191,8 @@ def can_run_haproxy(facts: Facts) -> bool:
     """Return whether the host has systemd, and an OS release that is not known to lack HAProxy 2.4."""
     release = re.match(r"\d+", facts.os_version)
     oldest = _OLDEST.get("redhat" if facts.family == "redhat" else facts.os_id, 0)
-    return facts.init == "systemd" and not (release and int(release[0]) < oldest)
+    is_too_old = release is not None and int(release[0]) < oldest
+    return facts.init == "systemd" and not is_too_old
 
 
 def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:

@@ -139,7 +139,13 @@ fi
 def parse_status(answer: PrintedValues) -> MarathonState:
     """Return the state of a host's Marathon, from the output of `build_status_script`."""
     metrics = answer.metrics()
-    apps, tasks = (int(max(metrics.get(name, 0) for name in names)) for names in (_APPS, _TASKS))
+
+    def read_count(names: tuple[str, ...]) -> int:
+        # A Marathon reports the metric under only one of its names.
+        return int(max(metrics.get(name, 0) for name in names))
+
+    apps = read_count(_APPS)
+    tasks = read_count(_TASKS)
     return MarathonState(
         standing=answer.first("marathon"),
         apps=apps,
@@ -169,9 +175,14 @@ def judge_marathons(cluster: Cluster, hosts: Sequence[HostStatus]) -> MarathonHe
         return None
 
     election = classify_members(Role.MARATHON, statuses)
-    leading = statuses[election.leaders[0]].standings[Role.MARATHON] if election.leaders else None
-    leader = leading if isinstance(leading, MarathonState) else MarathonState(standing="")
+    # A host's `standings` are the states that its services have reported, by role.
+    leader_report = statuses[election.leaders[0]].standings[Role.MARATHON] if election.leaders else None
+    leader = leader_report if isinstance(leader_report, MarathonState) else MarathonState(standing="")
+
     frameworks = _find_subscribed_frameworks(hosts)
+    subscribed: bool | None = None
+    if frameworks is not None and election.leaders:
+        subscribed = service.get_framework_name(cluster) in frameworks
 
     return MarathonHealth(
         leaders=election.leaders,
@@ -180,9 +191,7 @@ def judge_marathons(cluster: Cluster, hosts: Sequence[HostStatus]) -> MarathonHe
         address=service.build_url(cluster, cluster.host(election.leaders[0])) if election.leaders else "",
         apps=leader.apps,
         tasks=leader.tasks,
-        subscribed=None
-        if frameworks is None or not election.leaders
-        else service.get_framework_name(cluster) in frameworks,
+        subscribed=subscribed,
         troubled=leader.troubled,
         held_apps=leader.held_apps,
         blocked_jobs=leader.blocked_jobs,
@@ -201,8 +210,10 @@ def _document_workloads(state: MarathonState | MarathonHealth) -> dict[str, obje
 def _find_subscribed_frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] | None:
     """Return the names of the frameworks that are subscribed to the leading master, or None if that is unknown."""
     states = [host.standings.get(Role.MASTER) for host in hosts]
-    lists_of_leaders = [state.subscribed for state in states if isinstance(state, MasterState) and state.state.leads]
-    return lists_of_leaders[0] if len(lists_of_leaders) == 1 else None
+    frameworks_by_leader = [
+        state.subscribed for state in states if isinstance(state, MasterState) and state.state.leads
+    ]
+    return frameworks_by_leader[0] if len(frameworks_by_leader) == 1 else None
 
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -82,8 +82,8 @@ def _build_start_script(
     cluster: Cluster, arguments: Mapping[str, str], *, has_variables: bool, is_bundled: bool
 ) -> File:
     """Return `bin/start-marathon`. `has_variables` says whether it must load the file of credentials."""
-    # The template has fixed places for the flags that the install guide uses. The other flags must keep their order
-    # around those, because any change to the script restarts Marathon.
+    # The template has fixed places for the flags that the install guide uses. The other flags stand before and after
+    # those, and must keep their order, because any change to the script restarts Marathon.
     leading, further = split_at(arguments, "master", "zk", "hostname")
 
     content = render(
@@ -117,20 +117,20 @@ def _build_keystore(cluster: Cluster, host: Host) -> Resource:
     keystore is binary and a `File` holds text, so a command writes it.
     """
     path = cluster.marathon.keystore
-    certified = cluster.vault.hosts.get(host.name) if cluster.vault else None
+    certificate = cluster.vault.hosts.get(host.name) if cluster.vault else None
     uses_our_keystore = cluster.marathon.flags.get("ssl_keystore_path") == path
-    if not certified or not uses_our_keystore:
+    if not certificate or not uses_our_keystore:
         return FileReverted(path=path, notify=(NAME,))
 
     file, manifest_line = sh(path), sh(f"created {path}")
-    digest = hashlib.sha256(base64.b64decode(certified.keystore)).hexdigest()
+    digest = hashlib.sha256(base64.b64decode(certificate.keystore)).hexdigest()
     has_content = f"echo '{digest}  {path}' | sha256sum -c --status - 2>/dev/null"
     is_private = f'[ "$(stat -L -c %a {file})" = 600 ] && [ -O {file} ]'
 
     # The host's manifest lists the files that mesosctl has created. The shell function `record` adds a line to it, and
     # `forget` removes one. `ascend` deletes the empty folders that mesosctl has created above a file.
     record_if_new = f"{{ [ -e {file} ] || record {manifest_line}; }}"
-    write = f"printf %s {certified.keystore} | base64 -d >{file}.new && chmod 600 {file}.new"
+    write = f"printf %s {certificate.keystore} | base64 -d >{file}.new && chmod 600 {file}.new"
     return FileCommand(
         name=f"keystore {path}",
         check=f"{has_content} && {is_private}",

@@ -55,6 +55,7 @@ def build_marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         **logins.flags(cluster, Role.MARATHON),
         **secret_keys.build_flags(cluster),
     }
+    # While the operator's password is being rotated, Marathon accepts a second one from this file.
     if list_extra_marathon_logins(cluster):
         flags["http_logins"] = f"{configuration_directory(cluster)}/http-logins"
 

@@ -42,7 +42,8 @@ def find_former_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> str |
     """
     marathons = (facts[host.name].mesos.marathon for host in cluster.with_role(Role.MARATHON) if host.name in facts)
     principals = {marathon.flags.get(FLAG, "") for marathon in marathons if marathon and marathon.started}
-    return min(principals - {get_declared_principal(cluster)}, default=None)
+    former_principals = principals - {get_declared_principal(cluster)}
+    return min(former_principals, default=None)
 
 
 def build_forget_command(cluster: Cluster, host: Host, facts: Facts) -> Command:

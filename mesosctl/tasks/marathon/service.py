@@ -35,11 +35,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     service = Service(
         name=NAME,
         manager=facts.init,
+        # A "stranger" is a running Marathon that mesosctl has not started. The service replaces it right away.
         start=NAME in facts.mesos.strangers,
         ready=f'[ -n "$({role_query})" ]',
         ready_timeout=READY_TIMEOUT,
         port=cluster.marathon.client_port,
-        member=role_query,
+        member=role_query,  # lets a rolling restart leave the leader until last
         log=log_file(cluster),
     )
     return [service, remove_outdated_releases()]
@@ -91,7 +92,9 @@ def _get_advertised_endpoint(cluster: Cluster, host: Host) -> str:
 
 def build_get_command(cluster: Cluster, host: Host, path: str) -> str:
     """Return a shell command that sends a GET request to the host's Marathon, and prints the response."""
-    flags, tls = cluster.marathon.flags, cluster.marathon.https_only
+    flags = cluster.marathon.flags
+    tls = cluster.marathon.https_only
+    # The password is read from this file on the host, so that it appears on no command line.
     file = sh(credentials_file(cluster))
     return make_request_command(
         flags.get("https_address" if tls else "http_address", host.address),
