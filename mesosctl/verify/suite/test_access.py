@@ -43,8 +43,9 @@ log_in() {{
 """
 """A shell function `log_in NAME ADDRESS` that logs in to a host in the same way as the start scripts.
 
-It prints only after a failure: the name, what happened to the key (accepted, refused or broken), and ssh's last
-message.
+It prints only after a failure: the name, what happened to the key, and ssh's last message. The key was `accepted`
+although the login failed, or `refused`, or it is `broken`: the forced command of `hardening.restrict_node_key` rejected
+even this harmless command.
 
 It offers the key exchange algorithms that the host is configured with, but puts a cheap one first. OpenSSH prefers
 sntrup761, which costs several times as much as the rest of a login, and this session carries nothing secret.
@@ -81,6 +82,7 @@ def read_authorized_keys(host: Host, user: str) -> str:
     if not paths:
         pytest.skip(f"sshd reads no keys of {user} (AuthorizedKeysFile none)")
 
+    # List the owner and mode of each file and of its folder.
     listing = host.run(f'for path in {paths}; do [ ! -f "$path" ] || stat -c \'%U %a %n\' "${{path%/*}}" "$path"; done')
     for line in listing.stdout.splitlines():
         owner, mode, path = line.split(" ", 2)
@@ -114,7 +116,7 @@ def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callabl
     lines = host.run(f"{LOG_IN}{logins}wait").stdout.splitlines()
     failures = {name: (key, message) for name, key, message in (line.split(" ", 2) for line in lines)}
 
-    # A host that denies root a session by its own configuration only skips the check. Any other failure fails it.
+    # If a host's own configuration denies root a session, the check is only skipped. Any other failed login fails it.
     faults: list[str] = []
     denied_by_reason: dict[str, list[str]] = {}
     for other in (other for other in cluster.hosts if other.name in failures):
@@ -138,6 +140,7 @@ def _find_root_login_obstacle(cluster: Cluster, master: Node, node: Node, on: Ca
     Returns "" if there is no such setting, or if the node cannot be reached.
     """
     try:
+        # QUESTION is a script that prints sshd's settings for a login of root from the address `$master`.
         answer = on(node).run(f"master={shlex.quote(master.ip)}\n{root_login.QUESTION}")
     except TransportError:
         return ""
@@ -180,7 +183,7 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
 @check(when=lambda cluster: cluster.hosts_file)
 def test_names(host: Host, node: Node, cluster: Cluster) -> None:
     """The names of all hosts of the cluster resolve"""
-    # Leave out hosts that are named after an address that only the control machine reaches: no host uses that name.
+    # Leave out hosts whose name is an address that only mesosctl's machine can reach. No host uses such a name.
     named_hosts = [other for other in cluster.hosts if not is_named_after_foreign_address(other)]
     for other, resolved in resolve_node_names(host, named_hosts):
         # Debian gives a host's own name a loopback address.

@@ -49,6 +49,7 @@ def test_registry_mirrors(host: Host, cluster: Cluster) -> None:
 def test_docker_repository(host: Host, cluster: Cluster) -> None:
     """The engine's packages come from Docker's repository, and their signatures are verified"""
     address = f"{cluster.docker.repository.rstrip('/')}/linux/"
+    # The manifest lists what mesosctl has installed on the host.
     manifest = host.file(f"{STATE_DIR}/manifest")
     if manifest.exists and "package docker-ce" not in manifest.content_string.splitlines():
         pytest.skip("mesosctl did not install the engine from there")

@@ -59,7 +59,7 @@ def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on:
 
 
 def is_down(server: Node, on: Callable[[Node], Host]) -> bool:
-    """Whether SSH from the control machine gets no answer from a server. A server that rejects the login is up."""
+    """Whether SSH from mesosctl's machine gets no answer from a server. A server that rejects the login is up."""
     try:
         on(server)
     except TransportError as error:
@@ -70,7 +70,7 @@ def is_down(server: Node, on: Callable[[Node], Host]) -> bool:
 @check(when=is_firewall_managed)
 def test_firewall_after_a_boot(host: Host) -> None:
     """firewalld has the cluster's rules, and will have them after a reboot"""
-    # mesosctl records each rule that it has added in this file, as: store, zone, ports, source.
+    # mesosctl records each rule that it has added in this file, as: store (runtime or permanent), zone, ports, source.
     records = host.run("cat /var/lib/mesosctl/firewall").stdout
     rules = re.findall(r"^(runtime|permanent) (\S+) (\S+) (\S+)$", records, re.MULTILINE)
     if not rules or host.run("firewall-cmd --state").rc:

@@ -63,6 +63,7 @@ def test_redirects(node: Node, cluster: Cluster, ask: Ask) -> None:
     """The master redirects clients to the leader"""
     answer = ask(node, Role.MASTER, "/redirect")
     assert answer.status == 307, f"/redirect answers {answer.status}"
+    # The location is `[scheme:]//host:port[/path]`.
     leader_address = answer.headers.get("location", "").partition("//")[2].partition("/")[0]
     master_addresses = {format_host_port(other, cluster.mesos.master.port) for other in cluster.with_role(Role.MASTER)}
     assert leader_address in master_addresses, f"it sends them to {leader_address or 'nowhere'}"

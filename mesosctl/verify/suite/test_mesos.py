@@ -51,7 +51,7 @@ def format_host_port(node: Node, port: int) -> str:
 
 
 def parse_zk_url(url: str) -> tuple[list[str], str]:
-    """Return the sorted servers and the path of a zk:// URL."""
+    """Return the sorted servers and the path of a URL `zk://[user:password@]host:port,host:port/path`."""
     rest = url.removeprefix("zk://").rpartition("@")[2]
     names, _, path = rest.partition("/")
     return sorted(names.split(",")), f"/{path}"
@@ -101,7 +101,8 @@ def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
         "containerizers": ",".join(agent.containerizers),
         **agent.flags,
     }
-    expected.pop("executor_environment_variables", None)  # Apache Mesos needs more of them for TLS
+    # The agent may have more variables for executors than are declared, because Apache Mesos needs them for TLS.
+    expected.pop("executor_environment_variables", None)
 
     wrong = {name: actual.get(name, "") for name, value in expected.items() if actual.get(name, "") != value}
     assert not wrong, f"it has {wrong}"
@@ -238,6 +239,7 @@ def is_agent_of(node: Node, agent: Any, cluster: Cluster) -> bool:
     compared in that case.
     """
     if is_address(node.address):
+        # `pid` is `slave(1)@IP:PORT`.
         return bool(agent["pid"].rpartition("@")[2] == format_host_port(node, cluster.mesos.agent.port))
     return bool(agent["hostname"] == agent_hostname(cluster, node))
 

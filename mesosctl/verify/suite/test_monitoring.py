@@ -126,6 +126,7 @@ def test_alerts_reach_their_receivers(host: Host, cluster: Cluster) -> None:
 @check(Role.MONITORING, when=sends_alerts)
 def test_alertmanager_needs_its_own_login(host: Host, cluster: Cluster) -> None:
     """Alertmanager refuses requests without a password, and the login for metrics"""
+    # Alertmanager has its own password, so it must also refuse the credentials of the metrics user.
     for anonymous in (True, False):
         status = fetch_local(
             host, cluster, cluster.settings(Monitoring).alerts.port, "/api/v2/status", anonymous=anonymous
@@ -136,6 +137,7 @@ def test_alertmanager_needs_its_own_login(host: Host, cluster: Cluster) -> None:
 @check(Role.MONITORING, when=lambda cluster: sends_alerts(cluster) and access.gossips(cluster))
 def test_alertmanagers_know_each_other(host: Host, cluster: Cluster) -> None:
     """The Alertmanagers know each other, so that an alert arrives once"""
+    # `build_request` returns a shell command that logs in to Alertmanager, and prints the raw HTTP response.
     response = host.run(alertmanager.build_request(cluster, "/api/v2/status")).stdout
     assert " 200 " in response.partition("\n")[0], "it does not answer"
     peer_count = len(json.loads(response.partition("\n\n")[2])["cluster"]["peers"])

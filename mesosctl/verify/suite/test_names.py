@@ -1,8 +1,8 @@
 """Checks of `mesosctl verify` for service discovery, which the service `mesos-names` provides.
 
 That service gives tasks DNS names and virtual IP addresses (VIPs) for Marathon's apps. The checks make sure that a
-task's resolv.conf leads to its resolver, and that its records follow Marathon. `@check` selects the hosts of a test,
-and the test's docstring is its title in the report. `host` runs commands on the tested host (testinfra).
+task's resolv.conf leads to the service's resolver, and that the DNS records follow Marathon. `@check` selects the hosts
+of a test, and the test's docstring is its title in the report. `host` runs commands on the tested host (testinfra).
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""The check of `mesosctl verify` that masters, agents and Marathon require a password if the inventory has `secure:
-true`.
+"""The check of `mesosctl verify` that masters, agents and Marathon require a password in a secured cluster.
 
-The test's docstring is its title in the report. `host` runs commands on the tested host (testinfra), and `node` is the
-same host in the inventory.
+A cluster is secured if its inventory has `secure: true`. The test's docstring is its title in the report. `host` runs
+commands on the tested host (testinfra), and `node` is the same host in the inventory.
 """
 
 from __future__ import annotations

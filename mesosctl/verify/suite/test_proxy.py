@@ -1,7 +1,8 @@
 """Checks of `mesosctl verify` for the outbound HTTP proxy that the inventory declares.
 
 Each tool (login shells, wget, Docker, Maven, git, the package manager …) must use the proxy to reach the outside, and
-must connect to the cluster's own hosts directly. The checks cover the chapters on proxies in docs/install-guide.md.
+must connect to the cluster's own hosts directly. The checks cover the chapters on proxies in docs/install-guide.md. The
+inventory calls login shells the tool "profile".
 
 `@check` selects the hosts of a test, and the test's docstring is its title in the report. `host` runs commands on the
 tested host (testinfra), and `node` is the same host in the inventory.
@@ -114,7 +115,10 @@ def parse_variables(text: str) -> dict[str, str]:
 
 
 def run_query_program(host: Host, program: str) -> PrintedValues:
-    """Run a shell program that reports values with the shell function `tell`, and return those values."""
+    """Run a shell program that reports values with `tell KEY VALUE`, and return those values by key.
+
+    `TELL` defines that shell function. It begins each line with the prefix `$n`, for which a plain "-" is enough here.
+    """
     answer = PrintedValues("-")
     for line in host.check_output(f"n=-\n{TELL}{program}").splitlines():
         answer.add_line(line)
@@ -124,7 +128,8 @@ def run_query_program(host: Host, program: str) -> PrintedValues:
 def assert_not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
     """Fail if another file on the host overrides mesosctl's proxy settings for the tool `name`.
 
-    The message gives that file's path, because `mesosctl plan` would find nothing to change.
+    The message gives that file's path. The user needs it, because mesosctl's own files are correct, and so `mesosctl
+    plan` would find nothing to change.
     """
     answer = run_query_program(host, proxy_overrides.build_program(cluster, node, with_environments=name == "profile"))
     overrides = [override for override in proxy_overrides.read(cluster.proxy, answer) if override.tool == name]
@@ -157,8 +162,10 @@ def test_login_shell_direct(host: Host, cluster: Cluster) -> None:
 def test_agent_proxy(host: Host, cluster: Cluster) -> None:
     """The running agent gives the proxy to its fetcher and to new tasks"""
     if cluster.proxy.password:
-        reveal_password(cluster.proxy.password)  # the comparison below needs it
+        # Skip the check if the password, which the comparison below needs, is not available.
+        reveal_password(cluster.proxy.password)
 
+    # Read the proxy variables from the environment of the agent's process.
     running = proxy_processes.read(run_query_program(host, proxy_processes.build_program()))
     if running is None:
         pytest.skip("the agent is not running")
@@ -269,6 +276,7 @@ def test_maven_proxy(host: Host, node: Node, cluster: Cluster) -> None:
         root = xml.etree.ElementTree.fromstring(host.check_output("cat %s", f"{home}/.m2/settings.xml"))
         active_proxies: dict[str, dict[str, str]] = {}
         for proxy in root.iterfind(".//{*}proxies/{*}proxy"):
+            # Remove the XML namespace from each tag: `{namespace}host` becomes `host`.
             values = {field.tag.rpartition("}")[2]: field.text or "" for field in proxy}
             if values.get("active", "true") == "true":
                 active_proxies.setdefault(values.get("protocol", "http"), values)  # Maven uses the first
@@ -326,6 +334,7 @@ def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None
         assert_proxy_urls(settings, cluster)
     else:
         conf = host.check_output("cat /etc/dnf/dnf.conf 2>/dev/null || cat /etc/yum.conf")
+        # The keys are the suffixes: "username" for `proxy_username`, and "" for `proxy` itself.
         settings = dict(re.findall(r"^proxy(?:_(\w+))?[ \t]*=[ \t]*(.*?)[ \t]*$", conf, re.MULTILINE))
         declared = cluster.proxy.https or cluster.proxy.http
         assert declared

@@ -25,7 +25,7 @@ def read_mode_or_skip(host: Host, cluster: Cluster) -> str:
     """Return the SELinux mode of the running kernel.
 
     Skips the check on a host whose mode mesosctl does not change: one without SELinux, or one where it is disabled and
-    the inventory sets no mode.
+    the inventory sets no mode (`omits_selinux`).
     """
     if not host.file(CONFIG).exists:
         pytest.skip("the host has no SELinux")

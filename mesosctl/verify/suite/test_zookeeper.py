@@ -45,14 +45,18 @@ def read_zoo_cfg(host: Host) -> dict[str, str]:
 
 
 def query_server_mode(host: Host, cluster: Cluster) -> str:
-    """Return the server's mode: "leader", "follower" or "standalone", or "" if it is not serving."""
+    """Return the server's mode: "leader", "follower" or "standalone", or "" if it is not serving.
+
+    The mode comes from ZooKeeper's status command `srvr`.
+    """
     answer = host.run(zookeeper_service.build_srvr_command(cluster))
     return next((line.removeprefix("Mode: ") for line in answer.stdout.splitlines() if line.startswith("Mode: ")), "")
 
 
 def query_all_modes(on: Server, cluster: Cluster) -> dict[str, str]:
-    """Return the mode of each ZooKeeper server by host name. It is "" for a server that is unreachable or not
-    serving.
+    """Return the mode of each ZooKeeper server by host name.
+
+    It is "" for a server that is unreachable or not serving.
     """
     by_host = {}
     for node in cluster.with_role(Role.ZOOKEEPER):
@@ -66,6 +70,7 @@ def query_all_modes(on: Server, cluster: Cluster) -> dict[str, str]:
 @check(Role.ZOOKEEPER)
 def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     """zoo.cfg lists every member with its ports"""
+    # Ignore the client address, which may follow a semicolon.
     listed = {name: value.partition(";")[0] for name, value in read_zoo_cfg(host).items() if name.startswith("server.")}
     members = cluster.with_role(Role.ZOOKEEPER)
     expected = {f"server.{node.zookeeper_id}": format_server_line(node, cluster) for node in members}
@@ -73,7 +78,8 @@ def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     # A standalone server needs no list of members.
     if len(members) == 1 and not listed:
         return
-    # An inventory that lists hosts by role declares no ids (the hosts record them), so compare only the addresses.
+    # An inventory that lists hosts by role (`has_lists`) declares no server ids. Only the hosts store them, so compare
+    # only the addresses.
     if cluster.origins.has_lists:
         assert sorted(listed.values()) == sorted(expected.values()), f"it lists {listed}"
     else:
