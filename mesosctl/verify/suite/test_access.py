@@ -114,23 +114,25 @@ def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callabl
     """The master can log in to every node over SSH without a prompt, with verified host keys"""
     logins = "".join(f"log_in {shlex.join([other.name, other.address])} &\n" for other in cluster.hosts)
     lines = host.run(f"{LOG_IN}{logins}wait").stdout.splitlines()
-    failures = {name: (key, message) for name, key, message in (line.split(" ", 2) for line in lines)}
+    failures = {name: (key_result, message) for name, key_result, message in (line.split(" ", 2) for line in lines)}
 
     # If a host's own configuration denies root a session, the check is only skipped. Any other failed login fails it.
     faults: list[str] = []
     denied_by_reason: dict[str, list[str]] = {}
-    for other in (other for other in cluster.hosts if other.name in failures):
-        key, message = failures[other.name]
+    for other in cluster.hosts:
+        if other.name not in failures:
+            continue
+        key_result, message = failures[other.name]
         if setting := _find_root_login_obstacle(cluster, node, other, on):
             denied_by_reason.setdefault(setting, []).append(other.name)
-        elif key == "accepted":
+        elif key_result == "accepted":
             denied_by_reason.setdefault("the key is accepted, but root gets no session", []).append(other.name)
         else:
             faults.append(f"{other.name} ({message})")
 
     assert not faults, f"not reached: {list_some(faults, 'hosts')}"
     if denied_by_reason:
-        where = "; ".join(f"{host_list(names, 60)} ({setting})" for setting, names in denied_by_reason.items())
+        where = "; ".join(f"{host_list(names, width=60)} ({setting})" for setting, names in denied_by_reason.items())
         pytest.skip(f"sshd refuses root's login on {where}, so the guide's start scripts do not work there")
 
 
@@ -169,7 +171,7 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
         (user, kind, "nofile"): str(cluster.limits.nofile) for user in ("*", "root") for kind in ("soft", "hard")
     }
 
-    # If several lines set the same limit for a user, the last one counts (limits.conf(5)).
+    # A line is `user kind item value`. If several lines set the same limit, the last one counts (limits.conf(5)).
     limits = {tuple(words[:3]): words[3] for line in lines.splitlines() if len(words := line.split()) == 4}
 
     wrong = [

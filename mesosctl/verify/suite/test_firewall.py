@@ -73,13 +73,14 @@ def test_firewall_after_a_boot(host: Host) -> None:
     # mesosctl records each rule that it has added in this file, as: store (runtime or permanent), zone, ports, source.
     records = host.run("cat /var/lib/mesosctl/firewall").stdout
     rules = re.findall(r"^(runtime|permanent) (\S+) (\S+) (\S+)$", records, re.MULTILINE)
-    if not rules or host.run("firewall-cmd --state").rc:
+    if not rules or host.run("firewall-cmd --state").rc != 0:
         pytest.skip("mesosctl has no rules in a running firewalld")
 
     options = {"runtime": "", "permanent": "--permanent"}
+    stores_and_zones = {(store, zone) for store, zone, _ports, _source in rules}
     rich_rules = {
         (store, zone): host.check_output(f"firewall-cmd {options[store]} --zone=%s --list-rich-rules", zone)
-        for store, zone in {rule[:2] for rule in rules}
+        for store, zone in stores_and_zones
     }
 
     missing = [

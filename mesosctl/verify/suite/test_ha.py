@@ -34,9 +34,8 @@ def has_several_masters(cluster: Cluster) -> bool:
 @check(Role.MASTER, when=has_zookeeper)
 def test_master_zookeeper(host: Host, cluster: Cluster) -> None:
     """The master is elected in the cluster's ZooKeeper"""
-    configured = read_address_flag(
-        host, read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", PREFIX).get("zk", "")
-    )
+    flags = read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", PREFIX)
+    configured = read_address_flag(host, flags.get("zk", ""))
     assert parse_zk_url(configured) == (list_zookeeper_servers(cluster), cluster.mesos.zk_path), (
         "MESOS_zk leads elsewhere"
     )

@@ -37,8 +37,12 @@ def test_ingress_answers(host: Host, cluster: Cluster) -> None:
     assert_running(host, "mesos-ingress")
     settings = cluster.settings(Ingress)
     has_tls = cluster.secure or settings.certificates or settings.acme
-    for scheme, port in (("http", settings.http_port), *([("https", settings.https_port)] if has_tls else [])):
-        answer = fetch(host, f"{scheme}://127.0.0.1:{port}", "/", None, name=UNCLAIMED)
+    ports = [("http", settings.http_port)]
+    if has_tls:
+        ports.append(("https", settings.https_port))
+
+    for scheme, port in ports:
+        answer = fetch(host, f"{scheme}://127.0.0.1:{port}", "/", login=None, name=UNCLAIMED)
         assert b"No app has this host name" in answer.body, f"another program answers at port {port}"
 
 
@@ -54,6 +58,8 @@ def test_ingress_follows_marathon(host: Host) -> None:
 def test_urls_lead_to_their_tasks(host: Host) -> None:
     """Each host name has its certificate, and leads to a task of its app"""
     assert_running(host, "mesos-ingress")
-    probes = probe_clients.read_urls("", host.run("sh -c %s", probe_clients.build_urls_program()).stdout)
+    # The probe makes the ingress request each host name that it serves. Its results need no name for this host.
+    output = host.run("sh -c %s", probe_clients.build_urls_program()).stdout
+    probes = probe_clients.read_urls(host="", printed=output)
     failures = [probe.failure for probe in probes if probe.failure]
     assert not failures, list_some(failures, "URLs")

@@ -204,9 +204,8 @@ def test_work_dir_survives_a_boot(host: Host, node: Node, cluster: Cluster) -> N
 @check(Role.AGENT)
 def test_agent_master(host: Host, cluster: Cluster) -> None:
     """The agent uses the masters' address in ZooKeeper"""
-    configured = read_address_flag(
-        host, read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", PREFIX).get("master", "")
-    )
+    flags = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", PREFIX)
+    configured = read_address_flag(host, flags.get("master", ""))
     if has_zookeeper(cluster):
         assert parse_zk_url(configured) == (list_zookeeper_servers(cluster), cluster.mesos.zk_path), (
             "it looks for the masters elsewhere"
@@ -268,7 +267,12 @@ def test_zone_and_disks(host: Host, node: Node, cluster: Cluster, ask: Ask) -> N
 @check(Role.AGENT, once=True)
 def test_agents_run_a_task(cluster: Cluster) -> None:
     """Every agent launches a task and serves its log, and Marathon's hosts reach its port"""
-    probes = probe_agents(cluster, *map(cluster.with_role, (Role.AGENT, Role.MASTER, Role.MARATHON)))
+    probes = probe_agents(
+        cluster,
+        agents=cluster.with_role(Role.AGENT),
+        masters=cluster.with_role(Role.MASTER),
+        marathons=cluster.with_role(Role.MARATHON),
+    )
     failed = [f"{probe.host}: {probe.message}" for probe in probes if probe.failed]
     assert not failed, "; ".join(failed)
 

@@ -96,7 +96,11 @@ def test_prometheus_has_alert_rules(host: Host, cluster: Cluster) -> None:
 def test_monitoring_needs_a_login(host: Host, node: Node, cluster: Cluster) -> None:
     """Prometheus and the node exporter refuse requests without a password"""
     settings = cluster.settings(Monitoring)
-    for port in (settings.node_port, settings.port) if node.has(Role.MONITORING) else (settings.node_port,):
+    ports = [settings.node_port]  # the node exporter's
+    if node.has(Role.MONITORING):
+        ports.append(settings.port)  # Prometheus'
+
+    for port in ports:
         for path in ("/metrics", "/debug/pprof/"):
             status = fetch_local(host, cluster, port, path, anonymous=True).status
             assert status == 401, f"{path} at port {port} answers with status {status}"

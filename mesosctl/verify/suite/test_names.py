@@ -31,11 +31,11 @@ def _read_reported_problems(host: Host) -> str:
     a moment to find Marathon again after Marathon has restarted.
     """
     for _ in range(10):
-        findings = parse_findings(json.loads(host.file("/run/mesos-names/status.json").content_string))
-        if not (findings and may_lack_marathon(findings[0].code)):
+        problems = parse_findings(json.loads(host.file("/run/mesos-names/status.json").content_string))
+        if not (problems and may_lack_marathon(problems[0].code)):
             break
         time.sleep(0.5)
-    return "; ".join(finding.message for finding in findings)
+    return "; ".join(problem.message for problem in problems)
 
 
 @check(Role.NAMES)
@@ -65,7 +65,9 @@ def test_names_follow_marathon(host: Host) -> None:
 def test_tasks_reach_names_and_vips(host: Host, cluster: Cluster) -> None:
     """Command tasks, and the containers that are running, resolve a name and connect to a VIP"""
     assert_running(host, "mesos-names")
-    probes = probe_clients.read_names("", host.run("sh -c %s", probe_clients.build_names_program(cluster)).stdout)
+    # The probe is a shell program that prints a result for each kind of client. They need no name for this host.
+    output = host.run("sh -c %s", probe_clients.build_names_program(cluster)).stdout
+    probes = probe_clients.read_names(host="", printed=output)
     assert probes, "the probe has ended without a result"
     failures = [probe.failure for probe in probes if probe.failure]
     assert not failures, "; ".join(failures)

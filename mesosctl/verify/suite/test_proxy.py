@@ -222,10 +222,10 @@ def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     declared = {"http": cluster.proxy.http, "https": cluster.proxy.https}
     proxies = {f"{scheme}://outside.invalid/": proxy for scheme, proxy in declared.items() if proxy}
     for url, target in find_wget_targets(host, proxies).items():
-        proxy_host = proxies[url].host
-        assert target.strip("[]") == proxy_host or re.fullmatch(
-            rf"\[?{re.escape(proxy_host)}\]?:{proxies[url].port}", target
-        ), f"wget connects to {target or 'nobody'} for {url}"
+        proxy = proxies[url]
+        is_proxy_host = target.strip("[]") == proxy.host
+        is_proxy = is_proxy_host or re.fullmatch(rf"\[?{re.escape(proxy.host)}\]?:{proxy.port}", target)
+        assert is_proxy, f"wget connects to {target or 'nobody'} for {url}"
 
 
 @check(Role.AGENT, when=lambda cluster: configures_tool("docker")(cluster) and cluster.docker.source != "none")
@@ -258,13 +258,15 @@ def test_password_is_kept(host: Host, cluster: Cluster) -> None:
     user_files = [
         f"{home}/{name}" for home in list_home_directories(host, cluster) for name in (".wgetrc", ".m2/settings.xml")
     ]
-    proxies = "|".join(re.escape(proxy.host) for proxy in (cluster.proxy.http, cluster.proxy.https) if proxy)
+    proxy_hosts_pattern = "|".join(
+        re.escape(proxy.host) for proxy in (cluster.proxy.http, cluster.proxy.https) if proxy
+    )
     paths = " ".join(map(shlex.quote, [*user_files, *ROOT_ONLY_FILES]))
-    files_with_proxy = host.run(f"grep -lE '{proxies}' {paths} 2>/dev/null").stdout.splitlines()
+    files_with_proxy = host.run(f"grep -lE '{proxy_hosts_pattern}' {paths} 2>/dev/null").stdout.splitlines()
 
     modes = {path: host.check_output("stat -c %%a %s", path) for path in files_with_proxy}
-    readable = [path for path, mode in modes.items() if int(mode, 8) & 0o077]
-    assert not readable, f"others read {', '.join(readable)}"
+    readable_by_others = [path for path, mode in modes.items() if int(mode, 8) & 0o077]
+    assert not readable_by_others, f"others read {', '.join(readable_by_others)}"
 
 
 @check(when=configures_tool("maven"))
@@ -305,7 +307,8 @@ def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
         for scheme in expected_urls
         if scheme != "ftp"
     }
-    assert_proxy_urls({**actual_urls, "https": actual_urls.get("https", "")}, cluster, ("http",))
+    # Only the proxy for http is compared.
+    assert_proxy_urls({**actual_urls, "https": actual_urls.get("https", "")}, cluster, schemes=("http",))
 
 
 @check(when=configures_tool("git"))
@@ -360,5 +363,7 @@ def test_sudo_keeps_proxy(host: Host) -> None:
 def test_proxy_ca(host: Host, cluster: Cluster) -> None:
     """The system trusts the certificate authority of the proxy"""
     store = host.run("cat /etc/pki/tls/certs/ca-bundle.crt || cat /etc/ssl/certs/ca-certificates.crt").stdout
-    missing = sum("".join(pem.split()) not in "".join(store.split()) for pem in cluster.proxy.authorities)
+    # Compare without whitespace, because the lines of a certificate may be wrapped differently.
+    store_text = "".join(store.split())
+    missing = sum("".join(pem.split()) not in store_text for pem in cluster.proxy.authorities)
     assert not missing, f"the trust store lacks {missing} of the certificates in proxy.ca"

@@ -146,9 +146,13 @@ def test_zookeeper_runs(host: Host, cluster: Cluster) -> None:
     """ZooKeeper runs as its own user, with the declared heap, and may open the declared number of files"""
     assert_running(host, "zookeeper")
     process = host.check_output("ps -ww -o user:32=,args= -p $(pgrep -o -f org.apache.zookeeper.server)").split()
-    assert process[0] == cluster.zookeeper.user, f"it runs as {process[0]}"
+    user = process[0]
+    assert user == cluster.zookeeper.user, f"it runs as {user}"
+
+    # If Java is given several -Xmx options, the last one counts.
     heaps = [word for word in process if word.startswith("-Xmx")]
-    assert heaps[-1:] == [f"-Xmx{cluster.zookeeper.heap}m"], f"its heap is {heaps[-1] if heaps else 'not set'}"
+    heap = heaps[-1] if heaps else "not set"
+    assert heap == f"-Xmx{cluster.zookeeper.heap}m", f"its heap is {heap}"
     assert_open_files_limit(host, "zookeeper", cluster.limits.nofile)
 
 
@@ -163,11 +167,9 @@ def test_zookeeper_takes_part(host: Host, cluster: Cluster) -> None:
 
 
 def skip_if_too_old_for_tls(host: Host, cluster: Cluster) -> None:
-    version = (
-        host.run(zookeeper_service.build_srvr_command(cluster))
-        .stdout.partition("Zookeeper version: ")[2]
-        .partition("-")[0]
-    )
+    # The status has a line such as `Zookeeper version: 3.8.4-9316c2a, built on …`.
+    status = host.run(zookeeper_service.build_srvr_command(cluster)).stdout
+    version = status.partition("Zookeeper version: ")[2].partition("-")[0]
     if tls.is_too_old(version):
         pytest.skip(f"ZooKeeper {version} is too old for TLS")
 
@@ -209,4 +211,5 @@ def test_quorum_survives_a_loss(on: Server, cluster: Cluster) -> None:
     """The quorum survives the loss of any server"""
     modes = query_all_modes(on, cluster)
     serving = [name for name, server_mode in modes.items() if server_mode in ("leader", "follower")]
-    assert len(serving) - 1 > len(modes) // 2, f"{len(serving)} of {len(modes)} serve"
+    majority = len(modes) // 2 + 1
+    assert len(serving) - 1 >= majority, f"{len(serving)} of {len(modes)} serve"
