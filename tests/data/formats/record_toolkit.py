@@ -40,7 +40,7 @@ def record_cluster(folder: Path, output: Path) -> None:
 
     os.environ |= {"MESOSCTL_STATE": str(folder / "state"), "PASSPHRASE": PASSPHRASE}
     site = lab.up("record", 1, lab.ImageKind.BAKED)
-    inventory = yaml.safe_load(site.inventory_text())
+    inventory = yaml.safe_load(site.read_inventory())
     del inventory["hosts"]["h1"]["host_keys"]  # so that they are in the state's known_hosts
     shutil.copy(site.key, folder / "login.key")
     (folder / "proxy-password").touch(0o600)
@@ -80,13 +80,13 @@ def record_cluster(folder: Path, output: Path) -> None:
 
     cluster = read(folder / "inventory.yaml").cluster
     assert cluster
-    vault.advance(cluster)
+    vault.advance_rotation(cluster)
     (output / "rotating-secrets.json.gz").write_bytes(gzip.compress((state / "secrets.json").read_bytes(), mtime=0))
 
 
 def record_bundle(folder: Path, output: Path, system_name: str) -> None:
     """A bundle with every kind of member. Each member holds its own name in place of a package or an image."""
-    system = msgspec.structs.replace(requirements.named(system_name, "x86_64"), components={"socat": ("a",)})
+    system = msgspec.structs.replace(requirements.parse_system(system_name, "x86_64"), components={"socat": ("a",)})
     format, index, package = (2, "index.tar", "a-1.rpm") if "rocky" in system_name else (1, "Packages", "a_1_all.deb")
     runtime = contents.BundledRuntime("runtime/a.tar.gz", __version__, "python3", (3, 11), "x86_64", system.libc)
     image = contents.BundledImage("web:1", "images/web.tar.gz", "2026 [layer]")
