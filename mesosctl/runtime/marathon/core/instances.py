@@ -3,8 +3,9 @@
 An instance is one copy of an app or a pod. The rest of Marathon's core looks instances up here, and changes them with
 `put` and `remove`, which also store the change and publish it as an event.
 
-An instance with persistent volumes has a *reservation* on one agent. While it moves to another agent, it has a second
-one, its *spare*.
+An instance with persistent volumes has a *reservation* on one agent, and its app is called *resident*. While the
+instance moves to another agent, it has a second reservation, its *spare*. An instance with a *hold* is kept stopped on
+purpose. An app's *configuration* is the version of its last change to anything but the number of instances.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ class Instances:
         """Launch time of each task on the monotonic clock."""
 
         self._of_reservation: dict[str, str] = {}
-        """Instance ids, by the id of their reservation. `_of_spare` is the same for spare reservations."""
+        """Instance ids, by the id of their reservation. `_id_by_spare` is the same for spare reservations."""
         self._of_spare: dict[str, str] = {}
         self.needing_site: dict[str, Instance] = {}
         """The instances that wait for volumes to be created without launching a task, by instance id."""
@@ -52,7 +53,7 @@ class Instances:
         """Unreachable instances that are remembered until their replacements are ready, by id."""
 
         self._waiting: dict[str, dict[str, None]] = {}
-        """Ids of instances to launch, by app."""
+        """The ids of the instances to launch, by app id. The inner dict serves as an ordered set."""
         self._of_next_task: dict[str, str] = {}
         """The ids of the instances without a task, by the id that their next task will have."""
 
@@ -94,7 +95,7 @@ class Instances:
     def tasks(self, least_age: float = 0.0) -> list[tuple[str, str | None]]:
         """Return the task id and the agent id of each task that has not ended.
 
-        Tasks younger than `least_age` seconds are left out if the master has not confirmed them yet.
+        A task that the master has not confirmed yet is omitted if it is younger than `least_age` seconds.
         """
         return [
             (task.id, instance.agent.id if instance.agent else None)
@@ -125,8 +126,9 @@ class Instances:
     def next_waiting(self, app_id: str, reserved: Iterable[str] = ()) -> Instance | None:
         """Return the app's instance that should be launched next, or None if none is waiting.
 
-        For an app with volumes, an instance whose reservation id is in `reserved` is preferred, and then one that has
-        no reservation yet. Otherwise it is the first in the queue.
+        Normally that is the first in the queue. For an app with volumes, `reserved` has the ids of the reservations
+        that are on offer. An instance with one of these reservations is preferred, and then an instance that has no
+        reservation yet.
         """
         first = next((self._all[id] for id in self._waiting.get(app_id, ())), None)
         if first is None or not first.app.resident:
@@ -176,14 +178,14 @@ class Instances:
             self._changed(instance.app_id)
 
     def announce(self, app_id: str) -> None:
-        """Have an app reconciled after a change that is not stored in its instances."""
+        """Call `changed` for an app, after a change that affects the app but is not stored in its instances."""
         self._changed(app_id)
 
     def update_indexes(self, instance: Instance) -> None:
         """Enter an instance into the table and all indexes, without storing it or publishing an event.
 
-        This is for an instance that was loaded, or is about to be `put`. A changed instance keeps its position in the
-        order of the table.
+        Use this directly for an instance that was loaded from the store, or that is about to be `put`. A changed
+        instance keeps its position in the order of the table.
         """
         launched = {task.id: self._launched_at(task) for task in instance.tasks}
         self._drop_from_indexes(instance.id)
@@ -215,7 +217,7 @@ class Instances:
     def remove(
         self, instance: Instance, condition: Condition = Condition.KILLED, then: Callable[[], None] = lambda: None
     ) -> None:
-        """Remove an instance, and call `then` once that is stored. `condition` is the one that its last event shows."""
+        """Remove an instance, and call `then` once that is stored. Its last event shows the state `condition`."""
         self._drop_from_indexes(instance.id)
         if self._all.pop(instance.id, None):
             _drop_from_app_index(self._of_app, instance)
@@ -232,7 +234,7 @@ class Instances:
     def _launched_at(self, task: InstanceTask) -> float:
         """Return the task's launch time on the monotonic clock.
 
-        For a task that was loaded from the store, it is derived from the system's time.
+        For a task that was loaded from the store, the launch time is derived from the system's time.
         """
         launched_at = self._launched.get(task.id)
         return (
@@ -242,7 +244,7 @@ class Instances:
         )
 
     def _drop_from_indexes(self, instance_id: str) -> None:
-        """Remove the current version of an instance from all indexes except `_all` and `_of_app`."""
+        """Remove the current version of an instance from all indexes except `_all` and `_by_app`."""
         old = self._all.get(instance_id)
         if old:
             if old.reservation:

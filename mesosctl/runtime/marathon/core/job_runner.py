@@ -1,12 +1,15 @@
 """Runs Marathon's jobs: commands that run to completion, on request or on a schedule.
 
 Each execution of a job is a *run*, and each attempt of a run is one Mesos task. `JobRunner` starts runs, launches their
-tasks on the resources that the apps leave of an offer, and follows them until they end. `timetable.py` decides which
-scheduled times are due, and `job_runs.py` what a status update means for a run.
+tasks on the part of an offer that the apps have not used, and follows the tasks until they end. `timetable.py` decides
+which scheduled times are due, and `job_runs.py` what a status update means for a run.
 
 A run is stored together with its scheduled time, and a task is stored before it is launched. So a new leader starts
 nothing twice: it asks the master about the tasks that it finds in the store. Deadlines are measured on the monotonic
 clock.
+
+A job's `planned_until` is the time up to which its schedule has been dealt with. The change `JobsCurrent` marks the
+stored states of all jobs as up to date. That mark is missing after a backup has been restored.
 """
 
 from __future__ import annotations
@@ -53,7 +56,7 @@ from mesosctl.shared.marathon_model.validation_limits import check_room_for_one_
 MOST_ACTIVE_RUNS = 100
 """The most runs that one job can have at the same time."""
 ONE_OFF_SECONDS = 600.0
-"""How long a one-off job is kept after its last run, if its client does not remove it."""
+"""How long a one-off job, which a client creates for a single run, is kept after that run if it is not removed."""
 _TICK_SECONDS = 1.0
 """How often the schedules are checked. A single long timer would not notice when the system's time is changed."""
 _ASK_SECONDS = 30.0
@@ -61,7 +64,7 @@ _ASK_SECONDS = 30.0
 
 
 class TooManyRunsError(Exception):
-    """The job already has `MOST_ACTIVE_RUNS` active runs."""
+    """The job already has `MAX_ACTIVE_RUNS` active runs."""
 
 
 class JobLaunch(NamedTuple):
@@ -78,7 +81,9 @@ class _RunWatch:
     """What this leader knows about an active run in addition to what is stored. Times are on the monotonic clock."""
 
     created: float
+    """When the run was created."""
     launched: float
+    """When its current task was launched, or was taken over from the store."""
     contacted: float
     """When the master was last asked to launch, report or kill its task."""
     awaits_exit_code: bool = False
@@ -95,6 +100,7 @@ class _JobEntry:
     app: App
     state: JobState
     idle_since: float
+    """When the job's state was last saved. Without active runs, the job has been idle since then."""
     upcoming: float = math.inf
     """The next scheduled time, or infinity if there is none."""
     watches: dict[str, _RunWatch] = field(default_factory=dict)
@@ -201,7 +207,7 @@ class JobRunner:
         self._effects.check((JobChanged(job.id, job),))
 
     def put(self, job: JobSpec) -> None:
-        """Create or replace a job that has passed admission. Its running tasks are not affected.
+        """Create or replace a job that has already been validated. Its running tasks are not affected.
 
         Raise ValidationError as `check` does.
         """
@@ -243,8 +249,8 @@ class JobRunner:
         """Start a run now, whatever the schedule's concurrency policy, and return it.
 
         `suffix` becomes the end of the run's id. If a run with that suffix exists, this is a repeated request, and that
-        run is returned. Raise TooManyRunsError if the job has too many active runs, and ValidationError if all jobs
-        together have.
+        run is returned. Raise TooManyRunsError if this job has too many active runs, and ValidationError if the limit
+        on the active runs of all jobs is reached.
         """
         entry = self._entries[id]
         for run in (*entry.state.active, *entry.state.finished):
@@ -324,6 +330,7 @@ class JobRunner:
         if run is None:
             return None
 
+        # The empty tuple says that there are no other instances for constraints to consider.
         match = self._matcher.match(entry.app, remaining, (), self._clock.now())
         if not isinstance(match, Match):
             entry.declined[remaining.agent.id] = DeclinedOffer(remaining, match)
@@ -332,6 +339,7 @@ class JobRunner:
         try:
             secrets = self._secrets.resolve(entry.app)
         except UnavailableSecretError:
+            # All of the job's runs leave the queue until the secret is available again.
             for blocked in entry.state.active:
                 # The run leaves the queue until the secret is available again.
                 self._waiting.discard(_run_key(entry, blocked))
@@ -343,8 +351,8 @@ class JobRunner:
     def handle_status(self, status: TaskStatus) -> bool:
         """Apply a status update to its run, and acknowledge it once the result is stored.
 
-        Return False, and do nothing, if the task does not belong to a job. A job's task that no active run has any more
-        is killed.
+        Return False, and do nothing, if the task does not belong to a job. If it belongs to a job but is not the
+        current task of an active run, it is killed.
         """
         task_id = status.task_id.value
         if (ids := job_runs.parse_task_id(task_id)) is None:
@@ -448,7 +456,11 @@ class JobRunner:
         start_within: float | None = None,
         suffix: str = "",
     ) -> Run:
-        """Create a run, store `state` with the run added, and queue the run for an offer."""
+        """Create a run, store `state` with the run added, and queue the run for an offer.
+
+        A scheduled run has `planned_at`, its scheduled time, and counts as missed unless it is launched within
+        `start_within` seconds.
+        """
         now = self._clock.now()
         suffix = suffix or "".join(self._random.choices(string.ascii_letters + string.digits, k=5))
         run = Run(f"{datetime.fromtimestamp(now, UTC):%Y%m%d%H%M%S}{suffix}", now, planned_at, start_within)
@@ -481,6 +493,7 @@ class JobRunner:
             if now - watch.contacted >= self._options.kill_retry:
                 self._kill(entry, run)
         elif task.state is None or watch.awaits_exit_code:
+            # The master has not confirmed the launch, or the exit code has not arrived.
             if now - watch.contacted >= _ASK_SECONDS:
                 watch.contacted = now
                 self._effects.reconcile([(task.id, task.agent_id)])
@@ -496,8 +509,8 @@ class JobRunner:
         key = _run_key(entry, run)
         is_due = key not in self._waiting and self._get_run_age(entry.watches[run.id]) >= run.launch_after
         if is_due and not any(self._secrets.violations(entry.app)):
-            # Ask for offers only for the job's first waiting run. Offers that did not suit that one would not suit this
-            # one either.
+            # Ask for offers only for the job's first waiting run. All runs of a job need the same resources, so offers
+            # that did not suit the first run would not suit a later one either.
             is_first = not self._waiting.work_of(entry.job.id)
             self._waiting.put(entry.job.id, key, run.id)
             if is_first:

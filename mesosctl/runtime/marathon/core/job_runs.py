@@ -1,7 +1,7 @@
-"""Pure functions that update the run of a job from the status of its task, and file finished runs.
+"""Pure functions that update the run of a job from its task's status, and move finished runs to the history.
 
-A *run* is one execution of a job, and each attempt of a run is one Mesos task. `job_runner.py` calls these functions
-and stores their results.
+A *run* is one execution of a job, and each attempt of a run is one Mesos task. The current task is the last in
+`run.tasks`. `job_runner.py` calls these functions and stores their results.
 
 A run gets another task only if Mesos reports that the last one has failed or was never launched, so that a job is not
 executed twice. If the task's agent is unreachable, the run waits. If nobody knows how the task ended, the run fails.
@@ -24,6 +24,7 @@ from mesosctl.shared.marathon_model.job import Restart
 KEPT_RUNS = 10
 """How many finished runs a job's history keeps: this many successful ones, and as many failed ones."""
 KEPT_TASKS = 5
+"""How many of its latest tasks a run remembers."""
 _MOST_CHARACTERS = 500
 _FIRST_BACKOFF, _LONGEST_BACKOFF = 2.0, 300.0
 _TASK_ID = re.compile(r"([a-z0-9.-]+)_(\d{14}[A-Za-z0-9]{5})\.job-\d+")
@@ -65,7 +66,7 @@ def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
         return replace(run, message=run.stopping, exit_code=None, finished_at=now)
 
     if condition is Condition.DROPPED and status.reason is _Reason.REASON_INVALID_OFFERS:
-        # The master has refused the launch. The run waits for another offer.
+        # The master has refused the launch. The task is forgotten, and the run waits for another offer.
         return replace(run, tasks=run.tasks[:-1])
     if (is_host_stopping(status) and status.state is TaskState.TASK_DROPPED) or docker_down.marks_status(status):
         # The agent has not started the task, because its host is shutting down or Docker is down.

@@ -71,9 +71,9 @@ class JobState(msgspec.Struct, frozen=True, omit_defaults=True):
     planned_until: float = 0.0
     """Planned times up to this one have been dealt with."""
     spent: tuple[tuple[float, float], ...] = ()
-    """Periods (first and last time) that together contain every planned time that has been used.
+    """Intervals, each as its first and last time, that contain every planned time that was picked for a run.
 
-    They keep a planned time from being used twice after the clock is set back.
+    They keep a planned time from being picked twice after the clock is set back.
     """
     active: tuple[Run, ...] = ()
     finished: tuple[Run, ...] = ()

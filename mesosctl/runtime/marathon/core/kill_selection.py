@@ -84,7 +84,8 @@ def select_surplus(
 ) -> tuple[Instance, ...]:
     """Return the `count` instances to kill of an app that has too many because replaced ones have returned.
 
-    Constraints ignore a replaced instance, so it may violate one when it returns. Such conflicts are resolved first.
+    Constraints ignore a replaced instance, so it may violate a constraint when it returns. Such conflicts are resolved
+    first.
     """
     candidates = list(instances)
     chosen: list[Instance] = []
@@ -99,8 +100,8 @@ def _select_least_proven(
 ) -> tuple[Instance, ...]:
     """Choose like `select`, but among running instances of unknown health always take the youngest.
 
-    An instance that has returned may just not have been checked again yet, whereas its younger replacement is still
-    starting.
+    The health of an instance that has returned may be unknown only because it has not been checked again yet. The
+    health of its younger replacement is unknown because the replacement is still starting.
     """
     chosen = select(app, instances, count, (), healthy)
 
@@ -117,7 +118,8 @@ def _find_conflict(
 ) -> list[Instance]:
     """Return a group of instances of which one must be killed to satisfy a constraint, or [] if none must.
 
-    Only UNIQUE, MAX_PER and CLUSTER are checked. For CLUSTER, it is the group with the fewest working instances.
+    Only UNIQUE, MAX_PER and CLUSTER are checked. For CLUSTER, the result is the group with the fewest working
+    instances.
     """
     for constraint in app.constraints:
         if constraint.operator not in ("UNIQUE", "MAX_PER", "CLUSTER"):
@@ -129,6 +131,7 @@ def _find_conflict(
         groups = list(by_value.values())
 
         if constraint.operator == "CLUSTER":
+            # Without a value, CLUSTER requires all instances to be in the same group, whichever that is.
             if len(groups) > 1 and not constraint.value:
                 return min(groups, key=lambda group: (_count_working(group, healthy), len(group)))
             continue

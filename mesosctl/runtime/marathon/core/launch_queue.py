@@ -4,16 +4,18 @@
 together take turns as well, until nothing waits or fits, so that instances spread over the agents. Jobs get what the
 apps leave. This module also keeps each app's backoff after failures, and the statistics for `GET /v2/queue`.
 
-The queue is not stored. It consists of the instances that are Scheduled, should run and are not held, so a new leader
-has it as soon as it has loaded them. A launch has four steps:
+The queue is not stored. It consists of the instances that are Scheduled, should run and are not *held* (kept stopped on
+purpose, as during a backup). So a new leader has the queue as soon as it has loaded the instances. A launch has four
+steps:
 
     enqueue    an instance waits; once its app's backoff allows, Marathon asks the master for offers (a *revive*)
     match      it fits an offer, and becomes Provisioned in memory
     store      it is written, with the ids of its tasks and its reservation
     accept     Marathon asks the master to reserve and to launch
 
-An instance with persistent volumes has a reservation on one agent, its *site*. A *spare* is a reservation that is made
-without launching a task, so that a client can copy data into its volumes first, as for a move or a restore.
+An app with persistent volumes is *resident*. Each of its instances has a reservation on one agent, its *site*. An
+unreachable instance with a site is *stranded*. A *spare* is a reservation that is made without launching a task, so
+that a client can copy data into its volumes first, as for a move or a restore.
 
 Invariants:
 
@@ -88,6 +90,7 @@ _Attempts = Generator[None, None, bool]
 It yields after each candidate that does not fit, because thousands may be waiting.
 """
 _EXECUTOR_EXIT_SECONDS = 10.0
+"""How long a pod's executor may take to exit after its tasks have ended."""
 _CONFIRM_SECONDS = 10.0
 """If a spare reservation has not been offered back after this time, it is assumed lost and is made again."""
 _USED_REFUSE_SECONDS = 0.0
@@ -98,6 +101,7 @@ _AT_ONCE, _AT_ONCE_PER_OFFER = 100, 5
 Then other work gets its turn, and a revive brings the rest of the offers back.
 """
 _MOST_OFFERS_KEPT = 5
+"""How many declined offers the statistics of an app keep."""
 _SECRET_RETRY_SECONDS = 1.0
 _LAUNCH_BYTES_PER_OFFER = 2**22 + 2**16
 """The size at which an offer takes no more launches, because the master refuses a call of more than 32 MiB.
@@ -107,6 +111,7 @@ The rest of the offer comes back at once.
 _OPERATIONS_PER_OFFER = 200
 """The most operations on one offer, which keeps the call within the master's limits."""
 _MOST_AGENTS_KEPT = 1000
+"""For how many agents the statistics of an app keep the reasons why their last offer was declined."""
 
 
 @dataclass
@@ -120,6 +125,7 @@ class _OfferUse:
     site_turns: deque[str]
     """The ids of the instances that may still reserve a spare on it."""
     launched: list[Instance] = field(default_factory=list)
+    """The instances that were launched on it, or got a spare on it."""
     launch_bytes: int = 0
     suits_jobs: bool = True
     """False once no waiting job has fitted into what is left."""
@@ -170,6 +176,7 @@ class Launcher:
         self._spreading = Spreading(clock, self.matcher, self._want_offers)
 
         self._reviews = DefinitionReviews()
+        """Finds the definitions that are defective, or are larger than the usual limits."""
         self._backoff = LaunchDelays()
         self._attempts = LaunchAttempts()
         self._first = 0
@@ -207,7 +214,7 @@ class Launcher:
         self._unneeded.pop(reservation.id, None)
 
     def look_for_reservation(self) -> None:
-        """Ask for offers for the sake of an existing reservation.
+        """Ask for offers, because an existing reservation must be seen in one.
 
         Only an offer shows that the host of an unreachable instance with volumes is back, or allows an abandoned
         reservation to be released.
@@ -215,15 +222,16 @@ class Launcher:
         self._want_offers()
 
     def look_for_site(self) -> None:
-        """Ask for offers, because an instance waits for volumes without a task."""
+        """Ask for offers, because an instance needs volumes to be reserved without launching a task."""
         self._want_offers()
 
     def look_for_unknown_reservation(self) -> None:
         """Ask for offers, because a task without an instance has ended, as happens after a restore.
 
         That task's volumes are then released now, rather than whenever offers are next wanted. A pod's executor holds
-        them a little longer than its tasks, so offers are requested a second time.
+        the volumes a little longer than its tasks, so offers are requested a second time.
         """
+        # Without a principal, Marathon makes no reservations.
         if self._options.principal:
             self._want_offers()
             self._clock.after(_EXECUTOR_EXIT_SECONDS, self._want_offers)
@@ -348,6 +356,7 @@ class Launcher:
 
     def handle_offers(self, offers: Sequence[Offer]) -> None:
         """Launch what fits on these offers, and decline the others. Other work gets its turn between many launches."""
+        # Run the generator to its end, and pause it whenever it has kept the event loop busy for long.
         each_in_turn(self._clock, lambda _: None, self._use_offers(offers))
 
     def _use_offers(self, offers: Sequence[Offer]) -> Iterator[None]:
@@ -444,7 +453,7 @@ class Launcher:
     def _confirm_spares(self, remaining: RemainingOffer) -> None:
         """Confirm the spare reservations whose volumes appear in an offer.
 
-        If the instance is not moving, it has no other reservation, and the spare becomes its own.
+        An instance that is not moving has no other reservation, so the spare becomes its site.
         """
         for reservation_id, resources in remaining.reserved.items():
             instance = self._instances.find_by_spare(reservation_id)
@@ -493,7 +502,8 @@ class Launcher:
         if not isinstance(match, Match):
             return False
 
-        # Each attempt has its own id. If one that was assumed lost appears after all, it is released as unknown.
+        # Each attempt has its own id. If a reservation that was assumed lost appears after all, it is released as
+        # unknown.
         reservation_id = f"{safe_id(app.id)}.{uuid.UUID(int=self._random.getrandbits(128), version=4)}"
         reservation, match, operations = self._reserve(reservation_id, app, match)
         reserving = _replace(instance, spare=ReservationSite(match.agent, reservation))
@@ -542,8 +552,9 @@ class Launcher:
     def _launch(self, use: _OfferUse, instance: Instance, app: RunSpec) -> bool:
         """Add the launch of this instance to the offer if it fits, and return whether it did.
 
-        An app with volumes also gets its reservation here. The app gets another turn on the offer if it was launched,
-        or was only postponed to spread it over groups. If this raises, the offer is left as it was.
+        An instance of an app with volumes also gets its reservation here. The app gets another turn on the offer if the
+        instance was launched, or was only postponed in order to spread the app over `GROUP_BY` groups. If this raises,
+        the offer is left as it was.
         """
         # The master may refuse a definition that is over the usual limits, and with it the rest of the call.
         is_oversized = self._reviews.review(app).is_oversized
@@ -561,13 +572,15 @@ class Launcher:
 
         match = self.matcher.match(app, remaining, placed, now, instance.reservation)
         if not isinstance(match, Match):
-            # Only a whole offer is recorded. What other launches have left of it would suggest too small an agent.
+            # Only an offer that is still whole is recorded. The rest that other launches have left would make the agent
+            # look too small in the app's diagnosis.
             if not use.launched:
                 attempt.record_unused_offer(app, remaining, match, now)
             if match == (Reason.CONSTRAINT,) and any(rule.operator == "GROUP_BY" for rule in app.constraints):
                 # It may fit once other groups have grown.
                 use.turns.append(app.id)
             return False
+        # The offer fits, but an agent in a group without instances may make a better one soon.
         if not instance.reservation and self._spreading.should_pass_up(app, remaining, placed):
             use.turns.append(app.id)
             return False
@@ -594,7 +607,7 @@ class Launcher:
     def _resolve_secrets(self, app: RunSpec) -> SecretValues | None:
         """Return the values of the app's secrets, or None if one is unavailable.
 
-        In that case they are retried periodically, and the app asks for offers once they are back.
+        In that case the secrets are retried periodically, and the app asks for offers once they are available again.
         """
         try:
             return self._secrets.resolve(app)
@@ -645,7 +658,8 @@ class Launcher:
         """
         for id, resources in remaining.reserved.items():
             if not self._instances.reserves(id):
-                # Until the volumes have been offered, the entry keeps Marathon from suppressing offers.
+                # Until the volumes have been offered, the reservation stays in `_unneeded`, which keeps Marathon from
+                # suppressing offers.
                 if id in self._unneeded and find_volumes(resources, self._unneeded[id]) is not None:
                     del self._unneeded[id]
                 yield from make_release_operations(resources)
@@ -707,8 +721,8 @@ class Launcher:
             others=tasks[1:],
         )
 
-        # This takes it out of the queue before it is stored, so the next offer cannot launch it again, and constraints
-        # already count it.
+        # This takes the instance out of the queue before it is stored. So the next offer cannot launch it again, and
+        # constraints already count it.
         self._instances.update_indexes(provisioned)
         return provisioned
 
@@ -735,6 +749,7 @@ def _make_task_records(spec: RunSpec, instance: Instance, match: Match, now: flo
                 container=container.name,
                 since=now,
             )
+            # The first allocation is that of the pod's executor.
             for container, allocation in zip(spec.containers, match.allocations[1:], strict=True)
         )
     return (InstanceTask(id=instance.task_id, staged_at=now, ports=match.ports, since=now),)
@@ -885,7 +900,10 @@ class LaunchAttempts:
 
 
 def _summarize_rejections(declined: Counter[Reason], processed: int) -> dict[str, tuple[int, int]]:
-    """Return two numbers for each reason: the offers declined for it, and those that passed all earlier reasons."""
+    """Return two numbers for each reason: the offers declined for it, and those that passed all earlier reasons.
+
+    The reasons are taken in the order of `Reason`. `processed` is the number of all offers.
+    """
     summary = {}
     for reason in Reason:
         summary[reason.value] = (declined[reason], processed)
