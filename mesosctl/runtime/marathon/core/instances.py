@@ -97,13 +97,15 @@ class Instances:
 
         A task that the master has not confirmed yet is omitted if it is younger than `least_age` seconds.
         """
-        return [
-            (task.id, instance.agent.id if instance.agent else None)
-            for instance in self._all.values()
-            for task in instance.tasks
-            if not task.condition.terminal
-            and (task.condition is not Condition.PROVISIONED or self.age(task) >= least_age)
-        ]
+        pairs: list[tuple[str, str | None]] = []
+        for instance in self._all.values():
+            for task in instance.tasks:
+                if task.condition.terminal:
+                    continue
+                is_confirmed = task.condition is not Condition.PROVISIONED
+                if is_confirmed or self.age(task) >= least_age:
+                    pairs.append((task.id, instance.agent.id if instance.agent else None))
+        return pairs
 
     def reserves(self, reservation_id: str) -> bool:
         """Return whether an instance needs this reservation, as its own or as its spare."""
@@ -154,12 +156,13 @@ class Instances:
         if app.id not in self._of_app:
             return Placement()
         configuration = config_version(app)
-        if app.id not in self._placed or self._placed[app.id][0] != configuration:
+        cached_configuration, placement = self._placed.get(app.id, (None, None))
+        if placement is None or cached_configuration != configuration:
             placement = Placement()
             for instance in self._of_app[app.id].values():
-                placement.count(instance, configuration, 1)
+                placement.count(instance, configuration, change=1)
             self._placed[app.id] = configuration, placement
-        return self._placed[app.id][1]
+        return placement
 
     def put(self, instance: Instance, then: Callable[[], None] = lambda: None, *, quiet: bool = False) -> None:
         """Store a new or changed instance, then call `then`. An event is published unless `quiet` is set."""
@@ -187,14 +190,14 @@ class Instances:
         Use this directly for an instance that was loaded from the store, or that is about to be `put`. A changed
         instance keeps its position in the order of the table.
         """
-        launched = {task.id: self._launched_at(task) for task in instance.tasks}
+        launch_times = {task.id: self._launched_at(task) for task in instance.tasks}
         self._drop_from_indexes(instance.id)
-        self._launched |= launched
+        self._launched |= launch_times
         self._changed_at[instance.app_id] = self._clock.monotonic()
 
         self._all[instance.id] = instance
         self._of_app.setdefault(instance.app_id, {})[instance.id] = instance
-        self._count_placement(instance, 1)
+        self._count_placement(instance, change=1)
 
         if instance.reservation:
             self._of_reservation[instance.reservation.id] = instance.id
@@ -237,11 +240,9 @@ class Instances:
         For a task that was loaded from the store, the launch time is derived from the system's time.
         """
         launched_at = self._launched.get(task.id)
-        return (
-            self._clock.monotonic() - max(0.0, self._clock.now() - task.staged_at)
-            if launched_at is None
-            else launched_at
-        )
+        if launched_at is not None:
+            return launched_at
+        return self._clock.monotonic() - max(0.0, self._clock.now() - task.staged_at)
 
     def _drop_from_indexes(self, instance_id: str) -> None:
         """Remove the current version of an instance from all indexes except `_all` and `_by_app`."""
@@ -260,7 +261,7 @@ class Instances:
                 self._of_task.pop(task.id, None)
                 self._launched.pop(task.id, None)
             _drop_from_app_index(self._waiting, old)
-            self._count_placement(old, -1)
+            self._count_placement(old, change=-1)
 
     def _count_placement(self, instance: Instance, change: int) -> None:
         """Add (1) or subtract (-1) the instance in its app's cached placement, if there is one."""

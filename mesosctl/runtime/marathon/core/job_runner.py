@@ -145,11 +145,11 @@ class JobRunner:
         now = self._clock.now()
         for id, job in stored.jobs.items():
             state = stored.states.get(id, JobState(planned_until=now))
-            entry = self._entries[id] = _JobEntry(job, make_job_app(job), state, self._clock.monotonic())
-            entry.watches = {run.id: self._make_watch(max(0.0, now - run.created_at)) for run in state.active}
+            entry = self._entries[id] = _JobEntry(job, make_job_app(job), state, idle_since=self._clock.monotonic())
+            entry.watches = {run.id: self._make_watch(age=max(0.0, now - run.created_at)) for run in state.active}
             self._active_runs += len(state.active)
             with self._faults.contain_errors(id, "read its schedule"):
-                if not stored.current:
+                if not stored.current:  # the store was restored from a backup
                     self._forget_plans(entry)
                 self._update_next_run_time(entry)
 
@@ -214,8 +214,10 @@ class JobRunner:
         self.check(job)
 
         change = JobChanged(job.id, job)
-        old, app, now = self._entries.get(job.id), make_job_app(job), self._clock.now()
-        # Start what is still due under the old schedule before that is replaced.
+        old = self._entries.get(job.id)
+        app = make_job_app(job)
+        now = self._clock.now()
+        # Start any run that is still due under the old schedule, before the schedule is replaced.
         if old:
             self._start_due_run(old)
 
@@ -227,7 +229,8 @@ class JobRunner:
         self._update_next_run_time(entry)
 
         self._effects.persist((JobsCurrent(), JobStateChanged(job.id, entry.state), change), self._keep_ticking)
-        if self._waiting.work_of(job.id):
+        has_waiting_runs = self._waiting.work_of(job.id)
+        if has_waiting_runs:
             self._want_offers()
 
     def remove(self, id: str) -> None:
@@ -284,7 +287,7 @@ class JobRunner:
         self._connected = True
         for entry, run in self._iter_active_runs():
             entry.watches[run.id].in_sight_since = None
-        self.reconcile(0.0)
+        self.reconcile(least_age=0.0)
         if self._waiting:
             self._want_offers()
 
@@ -293,11 +296,11 @@ class JobRunner:
 
     def reconcile(self, least_age: float) -> None:
         """Ask the master about the tasks that were launched at least `least_age` seconds ago."""
-        latest = self._clock.monotonic() - least_age
+        launched_by = self._clock.monotonic() - least_age
         tasks = [
             (run.task.id, run.task.agent_id)
             for entry, run in self._iter_active_runs()
-            if run.task and entry.watches[run.id].launched <= latest
+            if run.task and entry.watches[run.id].launched <= launched_by
         ]
         if tasks and self._connected:
             self._effects.reconcile(tasks)
@@ -341,7 +344,6 @@ class JobRunner:
         except UnavailableSecretError:
             # All of the job's runs leave the queue until the secret is available again.
             for blocked in entry.state.active:
-                # The run leaves the queue until the secret is available again.
                 self._waiting.discard(_run_key(entry, blocked))
             return None
 
@@ -361,11 +363,13 @@ class JobRunner:
         def acknowledge() -> None:
             self._effects.acknowledge(status)
 
-        entry = self._entries.get(ids[0])
-        run = next((run for run in entry.state.active if run.id == ids[1]), None) if entry else None
+        job_id, run_id = ids
+        entry = self._entries.get(job_id)
+        run = next((run for run in entry.state.active if run.id == run_id), None) if entry else None
+        # Is the job gone, or the run, or has the run given up this task?
         if entry is None or run is None or run.task is None or run.task.id != task_id:
-            is_away = status.state in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST, TaskState.TASK_KILLING)
-            if not condition_of(status).terminal and not is_away:
+            needs_no_kill = status.state in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST, TaskState.TASK_KILLING)
+            if not condition_of(status).terminal and not needs_no_kill:
                 self._effects.kill(task_id, status.agent_id.value if status.agent_id else None, None)
             # Acknowledge only after the pending writes: this may repeat an update that is still being stored.
             self._effects.persist((), acknowledge)
@@ -374,17 +378,19 @@ class JobRunner:
         watch = entry.watches[run.id]
         if watch.in_sight_since is None:
             watch.in_sight_since = self._clock.monotonic()
-        if status.state is TaskState.TASK_FAILED and status.uuid is None and not watch.awaits_exit_code:
+        is_reconciliation = status.uuid is None
+        if status.state is TaskState.TASK_FAILED and is_reconciliation and not watch.awaits_exit_code:
             # The answer to a reconciliation lacks the exit code, which the agent is about to send again.
-            watch.awaits_exit_code, watch.contacted = True, self._clock.monotonic()
+            watch.awaits_exit_code = True
+            watch.contacted = self._clock.monotonic()
             return True
 
-        changed = job_runs.apply_status(
+        updated_run = job_runs.apply_status(
             run, run.task, status, entry.job.run.restart, self._get_run_age(watch), self._clock.now()
         )
-        self._save_run(entry, changed, acknowledge)
-        if changed.finished_at is None:
-            self._give_up_if_unreachable(entry, changed)
+        self._save_run(entry, updated_run, acknowledge)
+        if updated_run.finished_at is None:
+            self._give_up_if_unreachable(entry, updated_run)
         return True
 
     # Schedules.
@@ -415,18 +421,22 @@ class JobRunner:
     def _start_due_run(self, entry: _JobEntry) -> None:
         """Start a run if a scheduled time is due, or record the time as missed if a limit forbids another run."""
         schedule, now = entry.job.schedule, self._clock.now()
-        if schedule is None or entry.state.planned_until <= now < entry.upcoming:
+        if schedule is None:
+            return
+        # Nothing is to do, unless the next time has come or the clock was set back.
+        if entry.state.planned_until <= now < entry.upcoming:
             return
 
-        state, planned = timetable.take_due_time(schedule, entry.state, now)
-        if planned is None:
+        state, planned_at = timetable.take_due_time(schedule, entry.state, now)
+        if planned_at is None:
             self._save(entry, state)
         elif len(state.active) >= MOST_ACTIVE_RUNS:
-            self._save(entry, timetable.with_missed(state, planned, f"{MOST_ACTIVE_RUNS} runs were still active"))
+            self._save(entry, timetable.with_missed(state, planned_at, f"{MOST_ACTIVE_RUNS} runs were still active"))
         elif violations := self._check_total_runs(state):
-            self._save(entry, timetable.with_missed(state, planned, violations[0].message))
+            self._save(entry, timetable.with_missed(state, planned_at, violations[0].message))
         else:
-            self._add_run(entry, state, planned, schedule.startingDeadlineSeconds - (now - planned))
+            start_within = schedule.startingDeadlineSeconds - (now - planned_at)
+            self._add_run(entry, state, planned_at, start_within)
         self._update_next_run_time(entry)
 
     def _forget_plans(self, entry: _JobEntry) -> None:
@@ -463,8 +473,9 @@ class JobRunner:
         """
         now = self._clock.now()
         suffix = suffix or "".join(self._random.choices(string.ascii_letters + string.digits, k=5))
-        run = Run(f"{datetime.fromtimestamp(now, UTC):%Y%m%d%H%M%S}{suffix}", now, planned_at, start_within)
-        entry.watches[run.id] = self._make_watch(0.0)
+        run_id = f"{datetime.fromtimestamp(now, UTC):%Y%m%d%H%M%S}{suffix}"
+        run = Run(run_id, created_at=now, planned_at=planned_at, start_within=start_within)
+        entry.watches[run.id] = self._make_watch(age=0.0)
         self._save(entry, replace(state, active=(*state.active, run)))
         self._enqueue_if_ready(entry, run)
         return run
@@ -476,8 +487,11 @@ class JobRunner:
         info = make_task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)
 
         watch, now = entry.watches[run.id], self._clock.monotonic()
-        entry.watches[run.id], entry.declined = _RunWatch(watch.created, now, now, in_sight_since=now), {}
-        self._save_run(entry, replace(run, attempts=run.attempts + 1, tasks=(*run.tasks, task)[-job_runs.KEPT_TASKS :]))
+        entry.watches[run.id] = _RunWatch(watch.created, launched=now, contacted=now, in_sight_since=now)
+        entry.declined = {}
+        latest_tasks = (*run.tasks, task)[-job_runs.KEPT_TASKS :]
+        self._save_run(entry, replace(run, attempts=run.attempts + 1, tasks=latest_tasks))
+
         # Service discovery must not find the task under the name of an app.
         return replace(info, name=f"{run.id}.{info.name}", discovery=None)
 
@@ -522,14 +536,15 @@ class JobRunner:
         A scheduled run that was never launched within its starting deadline counts as missed. After `maxLaunchDelay`,
         any run fails.
         """
-        age, limit = self._get_run_age(entry.watches[run.id]), entry.job.run.maxLaunchDelay
-        if run.planned_at is not None and run.start_within is not None and not run.tasks and age > run.start_within:
+        age, max_delay = self._get_run_age(entry.watches[run.id]), entry.job.run.maxLaunchDelay
+        has_missed_deadline = run.start_within is not None and not run.tasks and age > run.start_within
+        if run.planned_at is not None and has_missed_deadline:
             reason = f"not started within startingDeadlineSeconds: {self.explain_waiting(entry.job.id)}"
             self._waiting.discard(_run_key(entry, run))
             self._save(entry, timetable.with_missed(job_runs.without_run(entry.state, run), run.planned_at, reason))
-        elif age > run.launch_after + limit:
+        elif age > run.launch_after + max_delay:
             self._fail(
-                entry, run, f"not launched within {limit} s (maxLaunchDelay): {self.explain_waiting(entry.job.id)}"
+                entry, run, f"not launched within {max_delay} s (maxLaunchDelay): {self.explain_waiting(entry.job.id)}"
             )
         else:
             return False
@@ -539,7 +554,8 @@ class JobRunner:
         """Fail a run that is being stopped if its task is unreachable. Should the task return, it is killed."""
         if run.stopping and run.task and job_runs.is_unreachable(run.task):
             message = f"{run.stopping}; {run.task.host} is unreachable, so its task may still be running"
-            self._fail(entry, replace(run, tasks=(*run.tasks[:-1], replace(run.task, ended=True))), message)
+            tasks = (*run.tasks[:-1], replace(run.task, ended=True))  # the current task is the last one
+            self._fail(entry, replace(run, tasks=tasks), message)
 
     def _kill(self, entry: _JobEntry, run: Run) -> None:
         if watch := entry.watches.get(run.id):
@@ -571,7 +587,7 @@ class JobRunner:
     def _make_watch(self, age: float) -> _RunWatch:
         """Return a new watch for a run that was created `age` seconds ago."""
         now = self._clock.monotonic()
-        return _RunWatch(now - age, now, now)
+        return _RunWatch(created=now - age, launched=now, contacted=now)
 
     def _get_run_age(self, watch: _RunWatch) -> float:
         return self._clock.monotonic() - watch.created

@@ -62,7 +62,7 @@ def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
     message = " ".join((status.message or status.state.value)[:_MOST_CHARACTERS].split())
     if condition is Condition.FINISHED:
         return replace(run, message=message, exit_code=0, succeeded=True, finished_at=now)
-    if run.stopping:
+    if run.stopping:  # the reason why Marathon has killed the task
         return replace(run, message=run.stopping, exit_code=None, finished_at=now)
 
     if condition is Condition.DROPPED and status.reason is _Reason.REASON_INVALID_OFFERS:
@@ -78,7 +78,8 @@ def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
 
     # The task has failed. Retry it with an exponential backoff if the job's restart policy allows that.
     run = replace(run, message=message, exit_code=_parse_exit_code(message))
-    retry_at_age = age + min(_FIRST_BACKOFF * 2 ** min(run.attempts - 1, 16), _LONGEST_BACKOFF)
+    doublings = min(run.attempts - 1, 16)  # capped only so that the power cannot overflow
+    retry_at_age = age + min(_FIRST_BACKOFF * 2**doublings, _LONGEST_BACKOFF)
     in_time = restart.activeDeadlineSeconds is None or retry_at_age <= restart.activeDeadlineSeconds
     if restart.policy == "ON_FAILURE" and in_time and condition is not Condition.ERROR:
         return replace(run, launch_after=retry_at_age)
@@ -94,7 +95,8 @@ def with_run(state: JobState, run: Run) -> JobState:
         return replace(state, active=tuple(run if active.id == run.id else active for active in state.active))
 
     finished = [run, *state.finished]
-    dropped = [other for other in finished if other.succeeded == run.succeeded][KEPT_RUNS:]
+    with_same_outcome = [other for other in finished if other.succeeded == run.succeeded]
+    dropped = with_same_outcome[KEPT_RUNS:]
     state = replace(without_run(state, run), finished=tuple(other for other in finished if other not in dropped))
     if run.succeeded:
         return replace(state, success_count=state.success_count + 1)
@@ -123,8 +125,10 @@ def _parse_exit_code(message: str) -> int | None:
     """
     if exited := re.search(r"exited with status (\d{1,3})\b", message):
         return int(exited[1])
-    words = message.removesuffix(" (core dumped)")
-    ending = words.partition(";")[0]
-    return next(
-        (128 + number for number in signal.Signals if ending.endswith(f"signal {signal.strsignal(number)}")), None
-    )
+
+    # Otherwise the message may end in a signal's description, as in "terminated with signal Killed".
+    first_clause = message.removesuffix(" (core dumped)").partition(";")[0]
+    for number in signal.Signals:
+        if first_clause.endswith(f"signal {signal.strsignal(number)}"):
+            return 128 + number
+    return None

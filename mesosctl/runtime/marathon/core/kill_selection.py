@@ -52,16 +52,17 @@ def select(
     group_sizes = {field: Counter(get_field_value(i.agent, field) for i in candidates if i.agent) for field in fields}
 
     def rank(instance: Instance) -> tuple[bool, int, int, bool, list[int]]:
-        crowds = [
+        # The lowest rank is killed first, so the sizes of the instance's groups are negated.
+        negated_group_sizes = [
             -group_sizes[field][get_field_value(instance.agent, field)] if instance.agent else 0 for field in fields
         ]
-        is_present = config_version(instance.app) == current_configuration
+        is_current_configuration = config_version(instance.app) == current_configuration
         return (
             instance.id not in preferred,
             _rank_condition(instance),
             _BY_HEALTH.index(healthy(instance)),
-            is_present,
-            crowds,
+            is_current_configuration,
+            negated_group_sizes,
         )
 
     if not fields:
@@ -90,7 +91,7 @@ def select_surplus(
     candidates = list(instances)
     chosen: list[Instance] = []
     while len(chosen) < count and (conflicting := _find_conflict(app, candidates, healthy)):
-        chosen += _select_least_proven(app, conflicting, 1, healthy)
+        chosen += _select_least_proven(app, conflicting, count=1, healthy=healthy)
         candidates.remove(chosen[-1])
     return (*chosen, *_select_least_proven(app, candidates, count - len(chosen), healthy))
 
@@ -103,14 +104,17 @@ def _select_least_proven(
     The health of an instance that has returned may be unknown only because it has not been checked again yet. The
     health of its younger replacement is unknown because the replacement is still starting.
     """
-    chosen = select(app, instances, count, (), healthy)
+    chosen = select(app, instances, count, healthy=healthy)
 
     def is_unproven(instance: Instance) -> bool:
-        return instance.condition is Condition.RUNNING and instance.app.checked and healthy(instance) is None
+        has_health_checks = instance.app.checked
+        return instance.condition is Condition.RUNNING and has_health_checks and healthy(instance) is None
 
+    # Replace the unproven instances that `select` has chosen by as many of the youngest unproven ones.
     others = [instance for instance in chosen if not is_unproven(instance)]
+    unproven_count = len(chosen) - len(others)
     youngest = sorted(filter(is_unproven, instances), key=lambda instance: instance.created, reverse=True)
-    return (*others, *youngest[: len(chosen) - len(others)])
+    return (*others, *youngest[:unproven_count])
 
 
 def _find_conflict(

@@ -95,11 +95,13 @@ _CONFIRM_SECONDS = 10.0
 """If a spare reservation has not been offered back after this time, it is assumed lost and is made again."""
 _USED_REFUSE_SECONDS = 0.0
 """For how long the rest of an accepted offer is refused: not at all, because the next instance may fit."""
-_AT_ONCE, _AT_ONCE_PER_OFFER = 100, 5
-"""The most launches on one batch of offers: the larger of 100 and 5 for each offer.
+_LAUNCHES_PER_BATCH = 100
+"""The most launches on one batch of offers, unless `_LAUNCHES_PER_BATCHED_OFFER` allows more.
 
 Then other work gets its turn, and a revive brings the rest of the offers back.
 """
+_LAUNCHES_PER_BATCHED_OFFER = 5
+"""A large batch may have this many launches for each of its offers."""
 _MOST_OFFERS_KEPT = 5
 """How many declined offers the statistics of an app keep."""
 _SECRET_RETRY_SECONDS = 1.0
@@ -239,9 +241,9 @@ class Launcher:
     def find_stranded_in_offers(self, offers: Sequence[Offer]) -> list[Instance]:
         """Return the unreachable instances whose reservations are in these offers, so their tasks must have ended."""
         stranded = self._instances.stranded
-        offered = (
-            {id for offer in offers for id in group_reserved_resources(offer, self._framework_id)} if stranded else ()
-        )
+        if not stranded:
+            return []
+        offered = {id for offer in offers for id in group_reserved_resources(offer, self._framework_id)}
         return [stranded[id] for id in sorted(offered) if id in stranded]
 
     def on_connected(self, framework_id: str, region: str | None) -> None:
@@ -367,7 +369,7 @@ class Launcher:
         """
         revives_before = self._revives.sent
         uses = [self._prepare_offer(offer) for offer in offers]
-        launches_left = max(_AT_ONCE, _AT_ONCE_PER_OFFER * len(uses))
+        launches_left = max(_LAUNCHES_PER_BATCH, _LAUNCHES_PER_BATCHED_OFFER * len(uses))
 
         # One launch per offer and round spreads the instances over the agents.
         has_progressed = True
@@ -378,8 +380,10 @@ class Launcher:
                     self._spreading.remember_offer(use.remaining)
                     launches_left -= 1
                     has_progressed = True
+                # An app may have passed up the offer in the first round, so there is always a second round.
                 if use.is_first_round:
-                    use.is_first_round, has_progressed = False, True
+                    use.is_first_round = False
+                    has_progressed = True
                 yield
 
         unused = [use.remaining.offer for use in uses if not use.operations]
@@ -396,9 +400,10 @@ class Launcher:
             self._suppress_if_idle()
 
         def on_offers_answered() -> None:
-            # Without another revive, instances would wait for the rest of these offers: after a full batch, and after a
-            # revive that was sent while Marathon still held them.
-            if (not launches_left or self._revives.sent != revives_before) and not self._suppressed:
+            # The master may not offer the rest of these resources again without another revive. That matters if
+            # launches had to stop at the limit, or if a revive was sent while Marathon still held these offers.
+            has_revived_meanwhile = self._revives.sent != revives_before
+            if (not launches_left or has_revived_meanwhile) and not self._suppressed:
                 self._want_offers()
             self._revives.record_answers(len(unused))
 
@@ -428,7 +433,8 @@ class Launcher:
         longest, now = self._options.decline_seconds, self._clock.now()
         by_seconds: dict[float, list[Offer]] = {}
         for offer in offers:
-            by_seconds.setdefault(min(self.matcher.maintenance_left(offer, now) or longest, longest), []).append(offer)
+            refuse_seconds = min(self.matcher.maintenance_left(offer, now) or longest, longest)
+            by_seconds.setdefault(refuse_seconds, []).append(offer)
         for seconds, declined in by_seconds.items():
             self._effects.decline(declined, seconds)
 
@@ -442,7 +448,8 @@ class Launcher:
 
         turns = deque(self._instances.list_waiting_app_ids())
         # In a full cluster, the first app in the queue would otherwise take everything that becomes free.
-        turns.rotate(-self._first % len(turns) if turns else 0)
+        if turns:
+            turns.rotate(-self._first % len(turns))
         return _OfferUse(
             remaining=remaining,
             turns=turns,
@@ -556,9 +563,13 @@ class Launcher:
         instance was launched, or was only postponed in order to spread the app over `GROUP_BY` groups. If this raises,
         the offer is left as it was.
         """
-        # The master may refuse a definition that is over the usual limits, and with it the rest of the call.
+        # The master may refuse a definition that is over the usual limits, and with it the rest of the call. So such a
+        # launch must be alone on its offer.
         is_oversized = self._reviews.review(app).is_oversized
-        if (is_oversized and use.operations) or (secrets := self._resolve_secrets(app)) is None:
+        if is_oversized and use.operations:
+            return False
+        secrets = self._resolve_secrets(app)
+        if secrets is None:
             return False
 
         now, remaining = self._clock.now(), use.remaining
@@ -619,10 +630,10 @@ class Launcher:
 
     def _retry_secrets(self, app_id: str) -> None:
         self._lacking_secrets.discard(app_id)
-        if (
-            app_id in self._instances.list_waiting_app_ids()
-            and self._resolve_secrets(app := self._get_waiting_definition(app_id)) is not None
-        ):
+        if app_id not in self._instances.list_waiting_app_ids():
+            return
+        app = self._get_waiting_definition(app_id)
+        if self._resolve_secrets(app) is not None:
             self.enqueue(app)
 
     def _launch_job(self, use: _OfferUse) -> _Attempts:
@@ -853,7 +864,7 @@ class LaunchAttempt:
             del self._offers[next(iter(self._offers))]
 
     def to_queue_item(self, app: RunSpec, count: int, delayed_until: float) -> QueueItem:
-        last = Counter(reasons[0] for reasons in self._of_agent.values() if reasons)
+        last_offer_counts = Counter(reasons[0] for reasons in self._of_agent.values() if reasons)
         return QueueItem(
             app=app,
             count=count,
@@ -864,7 +875,7 @@ class LaunchAttempt:
             last_unused_at=self._last_unused,
             last_used_at=self.last_used,
             reject_launch_attempt=_summarize_rejections(self._declined, self._processed),
-            reject_last_offers=_summarize_rejections(last, len(self._of_agent)),
+            reject_last_offers=_summarize_rejections(last_offer_counts, len(self._of_agent)),
             last_unused_offers=tuple(self._offers.values()),
         )
 
