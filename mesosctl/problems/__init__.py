@@ -26,20 +26,20 @@ class Problem:
 
     id: str
     hosts: tuple[str, ...]
-    """The names of all hosts concerned. Empty if the problem is one of the whole cluster."""
+    """The names of all hosts concerned. Empty if the problem concerns the whole cluster."""
     text: str
     fix: str = ""
     """How to solve the problem without losing anything. It mentions a command wherever there is one."""
     _: KW_ONLY
     title: str = ""
-    """A short headline for `doctor`, which then shows `text` as the evidence for it."""
+    """A short headline for `mesosctl doctor`, which then shows `text` below it as the evidence."""
     apps: tuple[str, ...] = ()
     """The ids of the apps, pods and jobs that the text is about."""
     severity: Severity = Severity.ERROR
     may_be_accepted: bool = False
     """Whether `--accept` lets an operation continue despite the problem."""
     symptom_of: str = ""
-    """The id of another problem. If the same host has that one too, it is the cause of this one."""
+    """The id of a problem that can cause this problem. If the same host has both, this problem is only a symptom."""
 
     @property
     def where(self) -> str:

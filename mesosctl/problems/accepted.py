@@ -23,13 +23,18 @@ class Accepted:
     ids: Collection[str] = ()
     """The arguments of `--accept`, as the operator typed them."""
     waived: Collection[str] = ()
-    """The ids of refusals that would forbid the very purpose of the operation. They never stop it."""
+    """The ids of refusals that would forbid the very purpose of the operation. They are overridden without
+    `--accept`.
+    """
     command: str = "bootstrap"
-    """The command for which a refusal recommends `--accept`, or "" if there is none."""
+    """The command whose `--accept` option an error message recommends, or "" if none is recommended."""
     problems: list[Problem] = field(default_factory=list)
     """The refusals that `ids` have matched so far. All copies of this object share the list."""
     announced: Collection[Problem] = ()
-    """The accepted refusals that the plan showed. Later on, their ids cover only the hosts and apps that were shown."""
+    """The accepted refusals that the plan showed to the operator.
+
+    While the plan is applied, their ids cover only the hosts and apps that were shown.
+    """
 
     def with_waived(self, *ids: str) -> Accepted:
         return replace(self, waived=(*self.waived, *ids))
@@ -39,8 +44,9 @@ class Accepted:
         return replace(self, announced=tuple(self.problems))
 
     def covers(self, problem: Problem) -> bool:
-        """Return whether the operation may continue despite a problem. If `--accept` matched it, add it to
-        `problems`.
+        """Return whether the operation may continue despite a problem.
+
+        A problem that `--accept` has matched is also added to `problems`.
         """
         if any(_matches(id, problem) for id in self.ids) and not self._has_spread(problem):
             if problem not in self.problems:

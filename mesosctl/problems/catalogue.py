@@ -29,7 +29,8 @@ from mesosctl.problems.ids import (
 _SUBJECTS = (preflight, identity, hosts, zookeeper, masters, agents, services, apps, recovery, connections, runs)
 _BY_SUBJECT = [declaration for subject in _SUBJECTS for declaration in subject.IDS]
 DECLARATIONS: tuple[Declaration, ...] = tuple(row for kind in IdKind for row in _BY_SUBJECT if row.kind is kind)
-"""In the order of the manual: by kind, and then by subject."""
+"""All declarations, in the order of the manual: by kind, and then by subject."""
+# A declaration with aliases has only one id.
 _CANONICAL = {alias: row.ids[0] for row in DECLARATIONS for alias in row.aliases}
 _KNOWN = {id for row in DECLARATIONS for id in (*row.ids, *row.aliases)}
 
@@ -47,7 +48,7 @@ def is_known(id: str) -> bool:
 def accepts(id: str, problem: Problem) -> bool:
     """Return whether `--accept ID` overrides a problem.
 
-    If the problem's id has an argument, that must match too, because it states what the operator gives up.
+    If the problem's id has an argument, the argument must match too, because it states what the operator gives up.
     """
     return problem.may_be_accepted and resolve_alias(id) == resolve_alias(problem.id)
 

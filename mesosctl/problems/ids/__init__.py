@@ -1,8 +1,8 @@
 """Declares the ids of the problems that mesosctl reports, each with its meaning and advice.
 
-Every module here has a tuple `IDS` for one subject, and `catalogue` collects them for `mesosctl explain`. An id never
-changes, because scripts pass it to `--accept` and read it in JSON output. The texts are Markdown. The tables in
-docs/reference/checks.md are generated from them, so links are relative to that page.
+Every module here has a tuple `IDS` for one subject, and `catalogue` collects them for `mesosctl explain`. A released id
+must keep working, because scripts pass it to `--accept` and read it in JSON output. The texts are Markdown. The tables
+in docs/reference/checks.md are generated from them, so links are relative to that page.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ class IdKind(Enum):
     REFUSAL = "Safety checks"
     MISTAKE = "Probable mistakes"
     CAUSE = "Causes that doctor names"
+    """A cause of trouble that `mesosctl doctor` finds in a running cluster."""
     CONNECTION = "Connection failures"
     FAILURE = "Failures on a host"
 
@@ -32,7 +33,9 @@ class Declaration:
     meaning: str
     advice: str
     aliases: tuple[str, ...]
-    """Other ids for the same problem: a former id, or the id of a preflight check that also finds it."""
+    """Other ids that `--accept` takes for the same problem: a former id, or that of a preflight check which finds it
+    too.
+    """
     method: str
     """How a preflight check works."""
 

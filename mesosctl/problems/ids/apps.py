@@ -1,7 +1,17 @@
 """Declares the ids of problems with apps, pods, jobs and their volumes.
 
 `mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm. A `MISTAKE`
-is a probable error in a valid definition. A `CAUSE` is something that `mesosctl doctor` finds in a running cluster.
+is a probable error in a valid definition. To "accept" either is to override it with `--accept ID`. A `CAUSE` is
+something that `mesosctl doctor` finds in a running cluster. "The message" is the error that is printed with the id.
+
+Other words in the texts:
+
+- secrets: values that Marathon stores for apps.
+- names: the cluster's DNS names for apps. A VIP is a virtual IP address that balances among an app's tasks.
+- ingress: the HAProxy that serves apps to outside clients, under host names and service ports.
+- drained: an agent whose tasks were moved away, and that gets no new ones.
+- given up: a volume that was abandoned because its host left the cluster.
+- fill: to replace the contents of a volume.
 """
 
 from mesosctl.problems.ids import IdKind, declare

@@ -1,6 +1,8 @@
 """Declares the ids of failures to connect to a host over SSH and to become root there.
 
-They are values of `TransportError.cause`. `mesosctl explain ID` and the manual show these texts.
+They are values of `TransportError.cause`. `mesosctl explain ID` and the manual show these texts. In them, "the login"
+is the SSH login, and "the message" is the error that is printed with the id. If several ids share a declaration, the
+alternatives in its text are for the different ids.
 """
 
 from mesosctl.problems.ids import IdKind, declare

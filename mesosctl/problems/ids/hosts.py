@@ -1,7 +1,18 @@
 """Declares the ids of problems with a host's operating system, packages, network and proxy.
 
-`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and a `CAUSE`
-is something that `mesosctl doctor` finds in a running cluster.
+`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and to
+"accept it" is to override it with `--accept ID`. A `CAUSE` is something that `mesosctl doctor` finds in a running
+cluster.
+
+Other words in the texts:
+
+- inventory: the YAML file that declares the cluster.
+- entry, spelling: how the inventory lists a host, which is what one types after `ssh`.
+- member: a host that already belongs to the cluster.
+- server: a host that runs ZooKeeper, a master or Marathon.
+- the bundled runtime: mesosctl's own implementation of Mesos, in Python. Clusterd is a fork of Apache Mesos.
+- the names: the cluster's DNS service for apps.
+- login: the user name and password for the HTTP proxy.
 """
 
 from mesosctl.problems.ids import IdKind, declare

@@ -1,7 +1,18 @@
 """Declares the ids of problems with a cluster's identity (its name and members), its secrets and its certificates.
 
-`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and a `CAUSE`
-is something that `mesosctl doctor` finds in a running cluster.
+`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and to
+"accept it" is to override it with `--accept ID`. A `CAUSE` is something that `mesosctl doctor` finds in a running
+cluster. If several ids share a declaration, the alternatives in its text are for the different ids.
+
+Other words in the texts:
+
+- this machine, a control machine: where an operator runs mesosctl. `state import` copies a cluster's secrets to it.
+- inventory: the YAML file that declares the cluster. A host's "entry" is how that file lists it.
+- server: a host that runs ZooKeeper, a master or Marathon.
+- secured: a cluster with TLS and passwords, which `mesosctl secure` sets up. A "rotation" replaces them.
+- authority: the cluster's certificate authority.
+- block of a lost host: the blackhole routes that cut off a host which was replaced while it was down.
+- playbook, the roles: mesosctl's Ansible collection.
 """
 
 from mesosctl.problems.ids import IdKind, declare

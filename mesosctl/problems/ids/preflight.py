@@ -1,7 +1,20 @@
 """Declares the ids of the preflight checks, in the order in which `mesosctl check` reports them.
 
-`mesosctl explain ID` and the manual show these texts. Each `meaning` states what is true if the check passes, and
-`method` tells how the check finds out.
+`mesosctl explain ID` and the manual show these texts. Each `meaning` states what is true if the check passes, `method`
+tells how the check finds out, and `advice` what to do if it fails.
+
+Other words in the texts:
+
+- inventory: the YAML file that declares the cluster. `bootstrap` is the command that applies it to the hosts.
+- control machine: where mesosctl runs.
+- login: the SSH account, or in the checks of the proxy, the proxy's user name and password.
+- the bundled runtime: mesosctl's own implementation of Mesos, in Python. A "bundle" is something else: a file with all
+  software for hosts without internet.
+- the guide's start scripts: Mesos' scripts such as `mesos-start-cluster.sh`, which log in to the other hosts with an
+  SSH key that the hosts share ("the nodes' key").
+- secured: a cluster with TLS and passwords. Its "authority" is its certificate authority.
+- edition: a numbered set of defaults for the inventory's keys.
+- safety check: a check that stops an operation which would lose data.
 """
 
 from mesosctl.problems.ids import IdKind, declare

@@ -1,7 +1,14 @@
 """Declares the ids with which mesosctl refuses to remove, patch, upgrade or recover hosts, or to restore a backup.
 
-A refusal stops an operation before it does harm. The operator can override some of them with `--accept ID`. `mesosctl
-explain ID` and the manual show these texts.
+A refusal stops an operation before it does harm. The operator can override ("accept") some of them with `--accept ID`.
+`mesosctl explain ID` and the manual show these texts. Most meanings begin with the commands that can be refused.
+
+Other words in the texts:
+
+- server: a host that runs ZooKeeper, a master or Marathon.
+- the bundled runtime: mesosctl's own implementation of Mesos and Marathon. Clusterd is a fork of Apache Mesos.
+- trash: where an agent keeps the data of replaced and deleted volumes for a while, each as an "entry".
+- release or give up a volume: to let Marathon destroy or abandon it.
 """
 
 from mesosctl.problems.ids import IdKind, declare

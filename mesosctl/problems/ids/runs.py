@@ -1,6 +1,14 @@
 """Declares the ids of the failures that can occur on one host while a command works on it.
 
-After such a failure, the host takes no further part in that run. `mesosctl explain ID` and the manual show these texts.
+After such a failure, the host takes no further part in that run of the command. `mesosctl explain ID` and the manual
+show these texts. If several ids share a declaration, the alternatives in its text are for the different ids.
+
+Other words in the texts:
+
+- the message: the error that is printed with the id.
+- mesosctl's blocks: the marked sections that mesosctl manages in `authorized_keys` files.
+- rotation: the replacement of a cluster's certificates and passwords.
+- canary: a host that is upgraded first, as a test.
 """
 
 from mesosctl.problems.ids import IdKind, declare
@@ -39,6 +47,7 @@ IDS = (
     declare(
         IdKind.FAILURE, "not-installed", meaning="The service has not been installed yet. Run `mesosctl bootstrap`."
     ),
+    # `mesosctl doctor` reports this id too, so it is declared for both kinds.
     *(
         declare(
             kind,

@@ -1,7 +1,14 @@
-"""Declares the ids of problems with the ingress, DNS names and monitoring, and of those that any service can have.
+"""Declares the ids of problems with the ingress, DNS names and monitoring, and of problems that any service can have.
 
 `mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and a `CAUSE`
 is something that `mesosctl doctor` finds in a running cluster.
+
+Other words in the texts:
+
+- ingress: the HAProxy that serves apps to outside clients, under host names and service ports.
+- names: the cluster's DNS names for apps. A VIP is a virtual IP address that balances among an app's tasks.
+- inventory: the YAML file that declares the cluster, and gives each host its roles.
+- the evidence: the details that `doctor` prints below a cause.
 """
 
 from mesosctl.problems.ids import IdKind, declare

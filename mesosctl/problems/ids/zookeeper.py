@@ -1,7 +1,15 @@
 """Declares the ids of problems with ZooKeeper.
 
-`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and a `CAUSE`
-is something that `mesosctl doctor` finds in a running cluster.
+`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and to
+"accept it" is to override it with `--accept ID`. A `CAUSE` is something that `mesosctl doctor` finds in a running
+cluster. An id is declared twice if it is reported in two situations.
+
+Other words in the texts:
+
+- inventory: the YAML file that declares the cluster. `mesosctl bootstrap` applies it to the hosts.
+- the pinned release: the ZooKeeper tarball that mesosctl installs on systems without a package.
+- mode: whether a server says that it is a leader, a follower or standalone.
+- the message: the error that is printed with the id.
 """
 
 from mesosctl.problems.ids import IdKind, declare
