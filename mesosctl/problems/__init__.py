@@ -44,7 +44,7 @@ class Problem:
     @property
     def where(self) -> str:
         """The hosts for a message. A long list is abbreviated."""
-        return ", ".join(self.hosts) if len(self.hosts) <= SHOWN else host_list(self.hosts, 60)
+        return ", ".join(self.hosts) if len(self.hosts) <= SHOWN else host_list(self.hosts, width=60)
 
     def __str__(self) -> str:
         return ": ".join(filter(None, (self.where, self.title, self.text)))
@@ -52,7 +52,8 @@ class Problem:
 
 def merge_problems(problems: Iterable[Problem]) -> list[Problem]:
     """Merge the problems that differ only in their hosts, and keep the order."""
-    hosts: dict[Problem, list[str]] = {}
+    hosts_by_problem: dict[Problem, list[str]] = {}
     for problem in problems:
-        hosts.setdefault(replace(problem, hosts=()), []).extend(problem.hosts)
-    return [replace(problem, hosts=tuple(dict.fromkeys(names))) for problem, names in hosts.items()]
+        without_hosts = replace(problem, hosts=())
+        hosts_by_problem.setdefault(without_hosts, []).extend(problem.hosts)
+    return [replace(problem, hosts=tuple(dict.fromkeys(names))) for problem, names in hosts_by_problem.items()]
