@@ -12,8 +12,9 @@ laid out like an installation prefix of Apache Mesos. "The guide" is the install
 A bundle needs nothing from the host but its Python, and works wherever it is unpacked. The same content always gives
 the same bytes, so a digest identifies a version.
 
-Bundles are cached in the cluster's state folder as `DIGEST.tar.gz`. Next to each is a *mark*, `FINGERPRINT.sha256`,
-which is named after a fingerprint of the bundle's inputs and contains the digest.
+Bundles are cached in the cluster's state folder as `DIGEST.tar.gz`. The digest is only known after packing, so the
+cache also has a small *mark* file for each bundle. The mark is named `FINGERPRINT.sha256`, after a hash of the bundle's
+inputs, and contains the digest.
 """
 
 from __future__ import annotations
@@ -62,6 +63,7 @@ LINKS = {
     "sbin/mesos-start-slaves.sh": "mesos-start-agents.sh",
     "sbin/mesos-stop-slaves.sh": "mesos-stop-agents.sh",
 }
+"""The symbolic links for the older names with "slave", each with its target."""
 LAUNCHER = """\
 #!/bin/sh
 # Runs {module} with the Python packages next to it, wherever this prefix is.
@@ -70,7 +72,7 @@ release=${{self%/{path}}}
 {first_step}exec "$release/lib/mesosctl/bin/python3" -I -m {module} "$@"
 """
 FIRST_STEPS = {runtime_programs.MARATHON.path: '. "$release/lib/mesosctl/marathon-by-hand.sh"\n'}
-"""Lines that a launcher runs before its program."""
+"""Shell lines that a launcher runs before its program, by the launcher's path."""
 _ROOT = "mesos"
 """The first folder level, which is dropped when the archive is unpacked."""
 
@@ -102,8 +104,8 @@ def attach_bundles(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 def ensure_bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> Bundle:
     """Return the bundle for a platform from the cache in `folder`, packing it first if it is missing or damaged.
 
-    Dependencies are downloaded if those installed here do not run on the platform, possibly through the proxy of
-    `cluster`. Raises MesosctlError if the download or the packing fails.
+    The dependencies that are installed on this machine are packed if they run on the platform. Otherwise they are
+    downloaded, possibly through the proxy of `cluster`. Raises MesosctlError if the download or the packing fails.
     """
     with ExitStack() as stack:
         try:
@@ -144,7 +146,7 @@ def fits_platform(platform: Platform, version: str, interpreter: str, architectu
 def adopt(platform: Platform, folder: Path, archive: BinaryIO, digest: str) -> None:
     """Add a bundle to the cache that the same release of mesosctl has packed on another machine.
 
-    This is done only if the platform has no cached bundle, and packing one here would require a download.
+    This is done only if the platform has no cached bundle, and packing one on this machine would require a download.
     """
     mark = folder / f"{_fingerprint_inputs(platform)}.sha256"
     if not mark.exists() and not dependencies.installed_fits(platform):
@@ -222,7 +224,7 @@ def _walk_files(folder: Traversable, prefix: str) -> Iterator[tuple[str, Travers
 def _fingerprint_inputs(platform: Platform) -> str:
     """Return a hash of everything that goes into a platform's bundle, as the key of the cache.
 
-    Files count with their size and modification time, so that they need not be read.
+    For a file, only the size and the modification time are hashed, so that the file need not be read.
     """
     parts = [
         FORMAT,
@@ -253,7 +255,7 @@ def _installed_versions(platform: Platform) -> tuple[str, ...]:
 
 
 def _evict_old_bundles(folder: Path) -> None:
-    """Delete all but the `KEPT` most recently used bundles, and their marks."""
+    """Delete all but the `MAX_CACHED_BUNDLES` most recently used bundles, and their marks."""
     marks = sorted(folder.glob("*.sha256"), key=lambda path: path.stat().st_mtime, reverse=True)
     kept = {f"{mark.read_text()}.tar.gz" for mark in marks[:KEPT]}
     for mark in marks[KEPT:]:

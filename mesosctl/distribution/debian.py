@@ -1,8 +1,8 @@
 """Finds the Debian or Ubuntu mirrors and the apt settings that this machine uses.
 
-The lab's hosts (local containers for trying mesosctl) and the bundles for hosts without internet download their
-packages the same way, so they work behind the same mirror or proxy. The module reads sources.list(5) in both of its
-formats, and the output of `apt-config dump`.
+Two things download their packages from the same mirrors, and so work wherever this machine's apt works: the lab's hosts
+(local containers for trying mesosctl), and the bundles for hosts without internet. The module reads sources.list(5) in
+both of its formats, and the output of `apt-config dump`.
 """
 
 from __future__ import annotations
@@ -33,9 +33,7 @@ PUBLIC = {
 """For each distribution, the public mirror of its packages and that of its security updates."""
 
 INHERITED = re.compile(r"Acquire::(?:(?:http|https|ftp)(?:::|\s)|Check-Valid-Until\s|Check-Date\s)")
-"""Matches the apt settings that decide whether downloads work: proxies, certificates, and checks of a mirror's
-dates.
-"""
+"""Matches the apt settings that decide whether downloads work: proxies, certificates and date checks."""
 
 ONE_LINE = re.compile(r"deb\s+(?:\[[^\]]*\]\s+)?(https?://\S+)\s+(\S+)")
 """Matches an entry of a sources.list in the one-line format, and captures its URI and its suite."""
@@ -46,7 +44,9 @@ class PackageSource:
     """Mirrors and apt settings of this machine."""
 
     archive: str
+    """The URL of the package mirror."""
     security: str
+    """The URL of the mirror of security updates."""
     settings: str
     """Lines of an apt.conf."""
     release: Release = Release.BOOKWORM
@@ -63,9 +63,7 @@ class PackageSource:
 
 
 def find_package_source(etc: Path = Path("/etc"), release: Release = Release.BOOKWORM) -> PackageSource:
-    """Return this machine's Debian mirrors and apt settings. If it does not run Debian, the mirrors are the public
-    ones.
-    """
+    """Return this machine's Debian mirrors and apt settings. Without Debian on it, the mirrors are the public ones."""
     return PackageSource(*find_mirrors("debian", etc), read_download_settings(), release)
 
 
@@ -77,8 +75,8 @@ def find_mirrors(distribution: str, etc: Path = Path("/etc")) -> tuple[str, str]
     archive, security = PUBLIC[distribution]
     if re.search(rf'^ID="?{distribution}"?$', _read_or_empty(etc / "os-release"), re.MULTILINE):
         entries = list(_read_source_entries(etc / "apt"))
-        # Third-party repositories also name their suites after a release. Only the distribution's own mirror has an
-        # `-updates` suite as well.
+        # Third-party repositories also name their suites after a release, so a plain `bookworm` proves nothing. Only
+        # the distribution's own mirror has an `-updates` suite.
         archive = next((uri for uri, suite in entries if suite.endswith("-updates")), archive)
         security = next((uri for uri, suite in entries if suite.endswith("-security")), security)
     return archive, security
@@ -97,6 +95,7 @@ def _read_source_entries(apt: Path) -> Iterator[tuple[str, str]]:
     for path in sorted((apt / "sources.list.d").glob("*.sources")):
         text = re.sub(r"^#.*\n", "", _read_or_empty(path), flags=re.MULTILINE)
         for stanza in re.split(r"\n\s*\n", text):
+            # A field is `Name: value`, and its value continues on lines that begin with a space or a tab.
             fields = {
                 key.lower(): re.sub(r"\s+", " ", value).strip()
                 for key, value in re.findall(r"^([\w-]+):(.*(?:\n[ \t].*)*)", stanza, re.MULTILINE)

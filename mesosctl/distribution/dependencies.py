@@ -1,11 +1,12 @@
 """Collects the PyPI packages that mesosctl's runtime needs, in builds that run on a given host.
 
-`bundled.py` packs these files together with the runtime, so that hosts download nothing. A package's requirements
-depend on the Python and the machine that it runs on, so they are evaluated for the host's `Platform`.
+The runtime is mesosctl's own Mesos and Marathon. `bundled.py` packs the packages together with it, so that hosts
+download nothing. A package's requirements depend on the Python and the machine that it runs on, so they are evaluated
+for the host's `Platform`.
 
 If all packages are installed on this machine, in builds that also run on the host, the installed files are used.
-Otherwise pip downloads the same versions for the host's Python. It first uses this machine's own settings, and then the
-inventory's proxy.
+Otherwise pip downloads the same versions for the host's Python. pip first tries this machine's own network settings,
+and then the inventory's proxy.
 
 The metadata is specified in "Dependency specifiers", "Recording installed projects" and "Platform compatibility tags"
 at packaging.python.org.
@@ -47,11 +48,13 @@ _OLDER_NAMES = {"manylinux1": (2, 5), "manylinux2010": (2, 12), "manylinux2014":
 _TIMEOUT = 600
 """Seconds that one call of pip may take."""
 _NEUTRAL_OPTIONS = ("--no-user", "--prefix=", "--root=/")
-"""Options that undo settings in the user's pip.conf or environment which conflict with `--target`, or would install
-somewhere else. Settings that say where packages come from, or which ones are allowed, stay in effect.
+"""pip options that cancel disturbing settings in the user's pip.conf or environment.
+
+Those are the settings that conflict with `--target`, or would install somewhere else. Settings that say where packages
+come from, or which ones are allowed, stay in effect.
 """
 _NEUTRAL_VARIABLES = {"PIP_DRY_RUN": "0", "PIP_REQUIRE_VIRTUALENV": "0", "PIP_REQUIRE_VENV": "0"}
-"""Variables that undo such settings where no option can. A variable takes precedence over pip.conf."""
+"""Variables that cancel the disturbing settings for which pip has no option. They take precedence over pip.conf."""
 
 
 @dataclass(slots=True)
@@ -200,6 +203,7 @@ def _download_in_rounds(target: Platform, folder: Path, environment: Mapping[str
     itself, because it would evaluate them for the Python that it runs in.
     """
     installed = resolve_dependencies(target)
+    # The first round fetches every package that is known to be needed, including those that are installed here.
     missing = {**dict.fromkeys(installed.found, SpecifierSet()), **installed.missing}
 
     folders: list[Path] = []
@@ -222,9 +226,7 @@ def _pin_requirement(name: str, versions: SpecifierSet) -> str:
 
 
 def _run_pip(target: Platform, folder: Path, packages: Iterable[str], environment: Mapping[str, str]) -> None:
-    """Install wheels for another platform into a folder, without their requirements. Raises MesosctlError on
-    failure.
-    """
+    """Install wheels for another platform into a folder, without their requirements. Raises MesosctlError."""
     version = f"{target.python[0]}.{target.python[1]}"
     command = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile"]
     command += ["--no-deps", "--only-binary=:all:", "--implementation=cp", f"--python-version={version}"]

@@ -1,6 +1,6 @@
 """Downloads and verifies release tarballs on the machine where mesosctl runs, before they are sent to the hosts.
 
-A tarball is either declared in the inventory, or it is the *pinned* release of ZooKeeper: the version, fixed in
+A tarball is either declared in the inventory, or it is the *pinned* release of ZooKeeper. That is the version, fixed in
 mesosctl, for servers that do not get ZooKeeper from an OS package. A tarball with an HTTP(S) URL is downloaded into the
 cluster's state folder, and named after its checksum. No tarball is used unless it has the expected SHA-256.
 """
@@ -34,13 +34,16 @@ TIMEOUT = 60
 
 
 class DeclaredTarball(NamedTuple):
-    """A tarball, together with the inventory keys that messages about it refer to."""
+    """A tarball, together with the names of the inventory keys that messages about it refer to."""
 
     tarball: Tarball
     location: str
-    """The key that says where the tarball is, such as `distribution.tarball`."""
+    """The name of the inventory key that says where the tarball is, such as `distribution.tarball`."""
     checksum: str
-    """The key of its SHA-256. Empty for the pinned release of ZooKeeper, whose checksum is not in the inventory."""
+    """The name of the inventory key with its SHA-256.
+
+    It is empty for the pinned release of ZooKeeper, whose checksum is not in the inventory.
+    """
 
     @property
     def title(self) -> str:
@@ -155,8 +158,8 @@ def _list_download_routes(cluster: Cluster, declaration: DeclaredTarball) -> lis
     """Return the routes on which to try a download, in order. Each is a suffix for error messages, and its proxies.
 
     One route always uses this machine's own proxy settings, because this machine may be outside the hosts' network. The
-    inventory's proxy is the second route. For the pinned release it is the first, unless this machine has a proxy of
-    its own.
+    inventory's proxy is normally tried second. For the pinned release it is tried first, unless this machine has a
+    proxy of its own.
     """
     address, proxy, local_proxies = (
         urllib.parse.urlsplit(declaration.tarball.location),

@@ -110,6 +110,7 @@ class AptRoot(PackageRoot):
     def find_missing_downloads(self, packages: Sequence[str]) -> set[Download]:
         fix = "are these the right names for this release?"
         output = self._run_checked([*APT, "--print-uris", "install", *packages], fix=fix)
+        # Each line of --print-uris is `'URL' FILE SIZE HASH`.
         matches = re.findall(r"^'[^']+' (\S+) (\d+)\b", output, re.MULTILINE)
         downloaded_sizes = {path.name: path.stat().st_size for path in self._archives.glob("*.deb")}
         return {Download(file, int(size)) for file, size in matches if downloaded_sizes.get(file) != int(size)}

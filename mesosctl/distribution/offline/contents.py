@@ -35,6 +35,7 @@ FORMATS = {"apt": 1, "dnf": 2}
 """The lowest format number that supports each package manager. A bundle is written in the lowest possible format."""
 MANIFEST = "manifest.json"
 INDICES = {"apt": "Packages", "dnf": "index.tar"}
+"""The file name of the package index, for each package manager."""
 CHUNK = 1 << 20
 
 
@@ -75,12 +76,13 @@ class TargetSystem(msgspec.Struct, frozen=True):
 
 
 class BundledRuntime(msgspec.Struct, frozen=True):
-    """A member that holds mesosctl's own Mesos, packed for one Python. The last four fields are those of `Platform`."""
+    """A member that holds mesosctl's own Mesos, packed for one Python on one architecture and C library."""
 
     file: str
     version: str
     """Version of mesosctl."""
     interpreter: str
+    """The path of that Python on the hosts."""
     python: tuple[int, int]
     architecture: str
     libc: str
@@ -190,8 +192,8 @@ class OfflineBundle:
         return next(matching, None)
 
     def verify(self, names: Iterable[str] | None = None) -> None:
-        """Check the SHA-256 of the named members, or of all, against the manifest. Raises RefusedError on a
-        mismatch.
+        """Check the SHA-256 of the named members, or of all, against the manifest. Raises RefusedError if one
+        differs.
         """
         for name in self.manifest.files if names is None else names:
             file = self.manifest.files[name]

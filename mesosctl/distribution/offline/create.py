@@ -94,12 +94,14 @@ class BundleMaker:
             files |= {f"{system.folder}/{name}": path for name, path in root.build_repository().items()}
 
         for declared in self.list_tarballs():
+            # `location` is an inventory key, such as `zookeeper.tarball.location`. Show it without its last part.
             tell(declared.location.rpartition(".")[0], 0, 0)
             files[f"tarballs/{declared.tarball.sha256}"] = tarball.ensure_one(self.cluster, declared)
 
         runtimes = []
         for platform in self._list_platforms():
             tell(f"Mesos for Python {platform.python[0]}.{platform.python[1]}", 0, 0)
+            # `bundled` packs mesosctl's own Mesos. Its archive is called a bundle too, and becomes a part of this one.
             packed = bundled.ensure_bundle(platform, self.cluster.state_dir / "bundles", self.cluster)
             name = f"runtime/{packed.sha256}.tar.gz"
             files[name] = packed.path
@@ -124,7 +126,11 @@ class BundleMaker:
         return manifest, files
 
     def _check_repo_files(self) -> None:
-        """Raise UsageError unless there is exactly one RHEL-family system with `--repo` files, or neither of them."""
+        """Raise UsageError unless the `--repo` files match the systems.
+
+        A bundle can have at most one system of the RHEL family. `--repo` is required if it has one, and otherwise not
+        allowed.
+        """
         rhel_systems = sorted({system.os for system in self.systems if system.manager == "dnf"})
         if len(rhel_systems) > 1:
             raise UsageError(
@@ -165,7 +171,7 @@ class BundleMaker:
 
 
 def _report_download_progress(tell: ReportProgress, what: str, bytes_before: int, size: int, bytes_now: int) -> None:
-    """Report how many of `size` bytes this run has downloaded. Earlier downloads are not counted."""
+    """Report how many of `size` bytes this run has downloaded. `bytes_before` were downloaded by earlier runs."""
     tell(what, bytes_now - bytes_before, size)
 
 

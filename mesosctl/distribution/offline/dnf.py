@@ -54,7 +54,7 @@ class DnfRoot(PackageRoot):
 
         self._rpms, self._work = self._root / "rpms", self._root / "work"
         self._resolved: dict[tuple[str, ...], set[Download]] = {}
-        # Keep only the downloads of an interrupted run, because that run may have trusted other keys.
+        # An interrupted run may have trusted other keys, so delete its working files. Only its downloads are kept.
         if self._work.exists():
             shutil.rmtree(self._work)
         self._rpms.mkdir(parents=True, exist_ok=True)
@@ -68,8 +68,9 @@ class DnfRoot(PackageRoot):
             shutil.copytree(VARIABLES, self._installation / "etc/dnf/vars", ignore=skip_platform_variables)
 
     def list_package_groups(self) -> list[Sequence[str]]:
-        """Return all packages as one group, because some rpm dependencies apply only if another package is
-        installed.
+        """Return all packages as one group, so that dnf resolves their dependencies together.
+
+        Some dependencies of an rpm apply only if another package is installed too.
         """
         return [[name for names in super().list_package_groups() for name in names]]
 
@@ -196,6 +197,7 @@ class DnfRoot(PackageRoot):
     def _make_download_error(self, output: str) -> MesosctlError:
         if "Error downloading packages" in output:
             return super()._make_download_error(output)
+        # Any other failure of a download is taken to be a failed signature check.
         return self._make_error(
             output, "check the repository's key: gpgkey in the file of --repo, docker.gpg_key or distribution.gpg_key"
         )

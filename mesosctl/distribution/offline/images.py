@@ -17,9 +17,7 @@ from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.support.atomic_files import replacing
 
 LAYERS = "{{.Created}} {{json .RootFS.Layers}}"
-"""A format for `docker image inspect` that identifies an image: it prints the same on every engine that has the
-image.
-"""
+"""A format for `docker image inspect` that identifies an image. Its output is the same on every engine."""
 
 
 def check(names: tuple[str, ...]) -> None:
@@ -93,6 +91,6 @@ def _select_variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]
 
 
 def _try_docker(*arguments: str) -> str:
-    """Run a docker command. Return an empty string if it succeeds, and otherwise the last line of its error output."""
+    """Run a docker command, and return the last line of its error output if it fails, or "" if it succeeds."""
     result = subprocess.run(["docker", *arguments], capture_output=True, text=True)
     return (result.stderr.strip().splitlines() or ["failed"])[-1] if result.returncode else ""

@@ -1,8 +1,9 @@
 """Works out which packages and repositories an offline bundle needs for an inventory on an operating system.
 
 A bundle is one file from which hosts without internet access are installed. A "system" (`TargetSystem`) is an operating
-system release on one architecture. To find the packages, this module makes up the facts of a freshly installed host,
-and asks each component (ZooKeeper, Docker …) what it would install there.
+system release on one architecture. "Facts" are what a host reports about itself. To find the packages, this module
+makes up the facts of a freshly installed host, and asks each component (ZooKeeper, Docker …) what it would install
+there.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ RELEASES = {
     "ubuntu:26.04": ("resolute", "glibc 2.43"),
     **dict.fromkeys(RHEL, ("", "glibc 2.34")),
 }
-"""The codename and C library of each system that the user can select by name, so that no host must be asked."""
+"""The codename and the C library of each system that the user can select by name, without contacting a host."""
 DISTRIBUTIONS = ("debian", "ubuntu")
 EXTRA = "Extra packages"
 """The component title under which the manifest lists the additional packages that the user has asked for."""
@@ -128,6 +129,8 @@ def list_extra_repositories(cluster: Cluster, system: TargetSystem) -> list[Sign
     if cluster.with_role(Role.AGENT) and docker.choose_engine_source(cluster, facts) == "docker":
         needed.append(SignedRepository("docker", *docker.locate_repository_and_key(cluster, facts)))
 
+    # For Clusterd, a third party's build of Mesos, the repository depends on the system. Other packages stay as they
+    # are.
     if isinstance(mesos, MesosPackages):
         mesos = clusterd.resolve_packages(mesos, facts)
     if isinstance(mesos, MesosPackages) and mesos.repository and mesos.gpg_key:
@@ -140,6 +143,7 @@ def add_required_packages(cluster: Cluster, system: TargetSystem, extra: Sequenc
 
     Every host of the cluster is assumed to run the system. The `extra` packages are added under their own title.
     """
+    # List `extra` as a component already, because a Python among those packages is the one that the hosts will use.
     facts = make_fresh_host_facts(msgspec.structs.replace(system, components={EXTRA: tuple(extra)}))
     by_component: dict[str, dict[str, None]] = {}
     for host in cluster.hosts:
