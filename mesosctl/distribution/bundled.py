@@ -111,10 +111,12 @@ def ensure_bundle(platform: Platform, folder: Path, cluster: Cluster | None = No
         try:
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
             mark = folder / f"{_fingerprint_inputs(platform)}.sha256"
-            if mark.exists() and _is_intact(path := folder / f"{mark.read_text()}.tar.gz"):
-                # The mark's modification time records the last use, for `_evict_old_bundles`.
-                os.utime(mark)
-                return Bundle(path, path.name.removesuffix(".tar.gz"), __version__)
+            if mark.exists():
+                cached = folder / f"{mark.read_text()}.tar.gz"
+                if _is_intact(cached):
+                    # The mark's modification time records the last use, for `_evict_old_bundles`.
+                    os.utime(mark)
+                    return Bundle(cached, cached.name.removesuffix(".tar.gz"), __version__)
 
             if dependencies.installed_fits(platform):
                 packages = list(dependencies.resolve_dependencies(platform).found.values())
@@ -169,15 +171,16 @@ def collect_entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) 
         f"{environment}/bin/python3": ArchiveEntry(link=platform.interpreter),
         **{path: ArchiveEntry(link=target) for path, target in LINKS.items()},
         **{
-            f"{site}/{path}": ArchiveEntry(source.read_bytes(), ".so" in source.suffixes)
+            f"{site}/{path}": ArchiveEntry(source.read_bytes(), executable=".so" in source.suffixes)
             for path, source in packages.items()
         },
     }
 
     for path, file in _list_runtime_files():
         content[f"{site}/{path}"] = ArchiveEntry(file.read_bytes())
+    # The folder `prefix` next to this module has the scripts, templates and examples, which are copied as they are.
     for path, file in _walk_files(importlib.resources.files(__package__).joinpath("prefix"), ""):
-        content[path] = ArchiveEntry(file.read_bytes(), path.startswith("sbin/"))
+        content[path] = ArchiveEntry(file.read_bytes(), executable=path.startswith("sbin/"))
 
     for path, module in LAUNCHERS.items():
         launcher = LAUNCHER.format(module=module, path=path, first_step=FIRST_STEPS.get(path, ""))

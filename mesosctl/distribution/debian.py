@@ -64,7 +64,8 @@ class PackageSource:
 
 def find_package_source(etc: Path = Path("/etc"), release: Release = Release.BOOKWORM) -> PackageSource:
     """Return this machine's Debian mirrors and apt settings. Without Debian on it, the mirrors are the public ones."""
-    return PackageSource(*find_mirrors("debian", etc), read_download_settings(), release)
+    archive, security = find_mirrors("debian", etc)
+    return PackageSource(archive, security, read_download_settings(), release)
 
 
 def find_mirrors(distribution: str, etc: Path = Path("/etc")) -> tuple[str, str]:

@@ -86,9 +86,11 @@ def resolve_dependencies(target: Platform, folders: Sequence[Path] | None = None
             if installed:
                 result.found[name] = installed
 
+        # Follow a package's own requirements once for each set of extras with which it is required.
+        name_and_extras = (name, frozenset(requirement.extras))
         if name not in result.found:
             result.missing[name] = result.missing.get(name, SpecifierSet()) & requirement.specifier
-        elif (name_and_extras := (name, frozenset(requirement.extras))) not in seen:
+        elif name_and_extras not in seen:
             seen.add(name_and_extras)
             pending += _select_requirements(result.found[name], requirement.extras, target)
 
@@ -190,6 +192,7 @@ def fetch(target: Platform, folder: Path, cluster: Cluster | None = None) -> lis
         try:
             return _download_in_rounds(target, folder / "proxy", unproxied | dict(proxy_url.list_variables(cluster)))
         except MesosctlError as proxy_error:
+            # The first line of the error repeats that of `direct_error`. `Mask` hides the proxy's password.
             proxy_output = Mask(cluster)(proxy_error.what.partition("\n")[2])
             raise MesosctlError(
                 f"{direct_error.what}\nthrough the inventory's proxy:\n{proxy_output}", fix=direct_error.fix
@@ -208,13 +211,15 @@ def _download_in_rounds(target: Platform, folder: Path, environment: Mapping[str
 
     folders: list[Path] = []
     while missing:
-        folders.append(folder / str(len(folders)))
-        _run_pip(
-            target, folders[-1], [_pin_requirement(name, versions) for name, versions in missing.items()], environment
-        )
-        requested, missing = missing, resolve_dependencies(target, folders).missing
+        round_folder = folder / str(len(folders))
+        folders.append(round_folder)
+        requirements = [_pin_requirement(name, versions) for name, versions in missing.items()]
+        _run_pip(target, round_folder, requirements, environment)
+
+        requested = missing
+        missing = resolve_dependencies(target, folders).missing
         if still_missing := requested.keys() & missing.keys():
-            raise MesosctlError(f"pip fetched no {', '.join(sorted(still_missing))}", where=str(folders[-1]))
+            raise MesosctlError(f"pip fetched no {', '.join(sorted(still_missing))}", where=str(round_folder))
 
     return list(resolve_dependencies(target, folders).found.values())
 
@@ -264,9 +269,10 @@ def _list_platform_tags(target: Platform) -> list[str]:
     if target.libc == "musl":
         return [f"musllinux_1_{minor}_{target.architecture}" for minor in (2, 1)]
 
-    newest = _parse_libc_version(target.libc)
-    names = [f"manylinux_2_{minor}" for minor in range(newest[1], 4, -1)]
-    names += [name for name, least in reversed(_OLDER_NAMES.items()) if least <= newest]
+    # A host runs the wheels for its own glibc and for all older ones, back to glibc 2.5.
+    glibc = _parse_libc_version(target.libc)
+    names = [f"manylinux_2_{minor}" for minor in range(glibc[1], 4, -1)]
+    names += [name for name, required_glibc in reversed(_OLDER_NAMES.items()) if required_glibc <= glibc]
     return [f"{name}_{target.architecture}" for name in names]
 
 

@@ -52,8 +52,10 @@ class DeclaredTarball(NamedTuple):
 
 def list_declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
     """Yield the tarballs that the inventory declares for ZooKeeper, for other components, and for Mesos."""
-    roles = {section.model: role for role, section in OWN.items()}
-    component_sections = {roles[type(section)]: section for section in cluster.own.values()}
+    # Some components, such as monitoring, have an inventory section that is named after their role. `OWN` describes
+    # those sections, and `cluster.own` has their values.
+    role_by_section_class = {section.model: role for role, section in OWN.items()}
+    component_sections = {role_by_section_class[type(section)]: section for section in cluster.own.values()}
     for name, section in {Role.ZOOKEEPER: cluster.zookeeper, **component_sections}.items():
         for key in fields(section):
             if isinstance(tarball := getattr(section, key.name), Tarball):
@@ -68,8 +70,9 @@ def list_needed_pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[Decla
     """Return a list with the pinned release of ZooKeeper if one of these servers still needs it, or an empty list."""
     if not cluster.zookeeper.tarball:
         for facts in servers:
+            # `facts.releases` has the directory and the SHA-256 of each archive that the host has already unpacked.
             if (tarball := choose_tarball(cluster, facts)) and (HOME, tarball.sha256) not in facts.releases:
-                return [DeclaredTarball(tarball, "zookeeper.mirror", "")]
+                return [DeclaredTarball(tarball, location="zookeeper.mirror", checksum="")]
     return []
 
 
@@ -114,7 +117,7 @@ def ensure_one(cluster: Cluster, declaration: DeclaredTarball) -> Path:
     if tarball.is_remote:
         # Delete the bad download, or the next run would not download it again.
         path.unlink()
-    if not declaration.checksum:
+    if not declaration.checksum:  # the pinned release
         raise MesosctlError(
             f"its SHA-256 is {digest}, but that of ZooKeeper {PINNED_VERSION} is {tarball.sha256}",
             where=tarball.location,
@@ -130,10 +133,11 @@ def ensure_one(cluster: Cluster, declaration: DeclaredTarball) -> Path:
 def _download_tarball(cluster: Cluster, declaration: DeclaredTarball, path: Path) -> None:
     """Download a tarball to `path`, trying each route in turn. Raises MesosctlError with the reasons if all fail."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    address, reasons = declaration.tarball.location, []
+    address = declaration.tarball.location
+    reasons: list[str] = []
     tls = client_tls.create_system_context(cluster.proxy.authorities)
 
-    for route, proxies in _list_download_routes(cluster, declaration):
+    for message_suffix, proxies in _list_download_routes(cluster, declaration):
         opener = urllib.request.build_opener(
             urllib.request.ProxyHandler(proxies), urllib.request.HTTPSHandler(context=tls)
         )
@@ -141,12 +145,13 @@ def _download_tarball(cluster: Cluster, declaration: DeclaredTarball, path: Path
             with opener.open(address, timeout=TIMEOUT) as answer, replacing(path) as file:
                 shutil.copyfileobj(answer, file)
         except (OSError, ValueError, http.client.HTTPException) as error:
-            reasons.append(f"{error.reason if isinstance(error, urllib.error.URLError) else error}{route}")
+            reason = error.reason if isinstance(error, urllib.error.URLError) else error
+            reasons.append(f"{reason}{message_suffix}")
         else:
             return
 
     fix = f"download it by hand and set its path in {declaration.location}"
-    if not declaration.checksum:
+    if not declaration.checksum:  # the pinned release
         fix = (
             "set zookeeper.mirror to a mirror that this machine can reach; or download it by hand, and set "
             f"zookeeper.tarball to {{location: PATH, sha256: {declaration.tarball.sha256}}}"
@@ -161,15 +166,14 @@ def _list_download_routes(cluster: Cluster, declaration: DeclaredTarball) -> lis
     inventory's proxy is normally tried second. For the pinned release it is tried first, unless this machine has a
     proxy of its own.
     """
-    address, proxy, local_proxies = (
-        urllib.parse.urlsplit(declaration.tarball.location),
-        cluster.proxy,
-        urllib.request.getproxies(),
-    )
+    address = urllib.parse.urlsplit(declaration.tarball.location)
+    proxy = cluster.proxy
+    local_proxies = urllib.request.getproxies()
     proxies = {scheme: with_login(proxy, url) for scheme, url in (("http", proxy.http), ("https", proxy.https)) if url}
 
     routes = [("", local_proxies)]
     if address.scheme in proxies and not no_proxy.covers(cluster, address.hostname or ""):
-        is_first = not declaration.checksum and address.scheme not in local_proxies
+        is_pinned = not declaration.checksum
+        is_first = is_pinned and address.scheme not in local_proxies
         routes.insert(0 if is_first else 1, (" (through the inventory's proxy)", proxies))
     return routes

@@ -81,7 +81,8 @@ class AptRoot(PackageRoot):
                 fix="run this on a machine or in a container with Debian or Ubuntu",
             )
 
-        self._source, self._others = source or make_sources_list(system), others
+        self._source = source or make_sources_list(system)
+        self._others = others
         self._archives = self._root / "var/cache/apt/archives"
         for path in ("etc/apt/apt.conf.d", "etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/lib/dpkg"):
             (self._root / path).mkdir(parents=True, exist_ok=True)
@@ -181,6 +182,7 @@ class AptRoot(PackageRoot):
         return [*self._archives.glob("*.deb"), *(self._archives / "partial").iterdir()]
 
     def _extract_error_lines(self, output: str) -> Iterable[str]:
+        # apt prints errors and warnings as `E: …` and `W: …`, and unmet dependencies as ` package : Depends: …`.
         errors = re.findall(r"^(?:E|W): (.+)$|^( \S+ : .+)$", output, re.MULTILINE)
         return (message or unmet_dependency for message, unmet_dependency in errors)
 

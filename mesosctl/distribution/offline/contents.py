@@ -126,7 +126,8 @@ class FileRanges(io.RawIOBase):
     def __init__(self, path: Path, ranges: Sequence[tuple[int, int]]) -> None:
         """Open `path`. Each range is a pair of an offset and a size in bytes."""
         self._file = path.open("rb")
-        self._ranges, self._at = ranges, 0
+        self._ranges = ranges
+        self._at = 0  # the read position in the joined content
 
     def readable(self) -> bool:
         return True
@@ -136,12 +137,13 @@ class FileRanges(io.RawIOBase):
 
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
         size = sum(size for _, size in self._ranges)
-        self._at = offset + {os.SEEK_SET: 0, os.SEEK_CUR: self._at, os.SEEK_END: size}[whence]
+        origin = {os.SEEK_SET: 0, os.SEEK_CUR: self._at, os.SEEK_END: size}[whence]
+        self._at = origin + offset
         return self._at
 
     def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
         """Fill `buffer` from the range that contains the current position, and return the number of bytes read."""
-        range_start = 0
+        range_start = 0  # where the range begins in the joined content; `offset` is where it begins in the real file
         for offset, size in self._ranges:
             if self._at < range_start + size:
                 self._file.seek(offset + self._at - range_start)
@@ -172,7 +174,8 @@ class OfflineBundle:
 
     def open(self, name: str) -> io.BufferedReader:
         """Open the content of a member for reading."""
-        return io.BufferedReader(FileRanges(self.path, [(self.places[name][1], self.manifest.files[name].size)]))
+        _, content_offset = self.places[name]
+        return io.BufferedReader(FileRanges(self.path, [(content_offset, self.manifest.files[name].size)]))
 
     def archive(self, names: Sequence[str]) -> io.BufferedReader:
         """Open a tar stream that contains only these members. It is read directly from the bundle."""

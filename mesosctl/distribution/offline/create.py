@@ -65,7 +65,8 @@ class BundleMaker:
 
         for system in self.systems:
             tell(f"package lists of {system.name}", 0, 0)
-            root = self._roots[system.folder] = self._create_package_root(system)
+            root = self._create_package_root(system)
+            self._roots[system.folder] = root
             root.update()
             needed = [root.find_missing_downloads(names) for names in root.list_package_groups()]
             self.downloads[system.folder] = set().union(*needed)
@@ -151,7 +152,8 @@ class BundleMaker:
             )
 
     def _create_package_root(self, system: TargetSystem) -> PackageRoot:
-        folder, others = self.folder / system.folder, requirements.list_extra_repositories(self.cluster, system)
+        folder = self.folder / system.folder
+        others = requirements.list_extra_repositories(self.cluster, system)
         if system.manager == "dnf":
             return DnfRoot(folder, system, self.repo_files, others)
         return AptRoot(folder, system, others=others)
@@ -159,11 +161,13 @@ class BundleMaker:
     def _list_platforms(self) -> list[Platform]:
         """Return the distinct platforms (Python, architecture, libc) for which mesosctl's own Mesos must be packed."""
         platforms: dict[Platform, None] = {}
-        systems = [requirements.make_fresh_host_facts(system) for system in self.systems]
-        # RHEL hosts that were installed with python3.11 keep using it, so they need a runtime for it too.
-        systems += [replace(facts, offered_python="python3.11") for facts in systems if facts.offered_python]
+        # Make up the facts that a freshly installed host of each system would report.
+        host_facts = [requirements.make_fresh_host_facts(system) for system in self.systems]
+        # Only the RHEL family has an `offered_python`, the Python package in the bundle. RHEL hosts that were installed
+        # with python3.11 keep using it, so Mesos is packed for that Python too.
+        host_facts += [replace(facts, offered_python="python3.11") for facts in host_facts if facts.offered_python]
 
-        for facts in systems:
+        for facts in host_facts:
             for host in self.cluster.hosts:
                 if runs_bundled(self.cluster, host, facts) and (platform := platform_of(host, facts)):
                     platforms[platform] = None

@@ -52,7 +52,8 @@ class DnfRoot(PackageRoot):
         self._as_root = ["unshare", "--map-root-user"] if os.geteuid() else []
         self._check_tools()
 
-        self._rpms, self._work = self._root / "rpms", self._root / "work"
+        self._rpms = self._root / "rpms"
+        self._work = self._root / "work"
         self._resolved: dict[tuple[str, ...], set[Download]] = {}
         # An interrupted run may have trusted other keys, so delete its working files. Only its downloads are kept.
         if self._work.exists():
@@ -86,7 +87,7 @@ class DnfRoot(PackageRoot):
         return {download for download in self._resolve_dependencies(packages) if download.file not in downloaded}
 
     def fetch(self, packages: Sequence[str], progress: Progress) -> None:
-        self._resolve_dependencies(packages)
+        self._resolve_dependencies(packages)  # fills `_resolved`, which `build_repository` reads
         options = ("--assumeyes", "--downloadonly", f"--downloaddir={self._rpms}")
         self._download(self._build_dnf_command(*options, "install", *packages), progress)
 
@@ -96,7 +97,8 @@ class DnfRoot(PackageRoot):
         Returns the packages and the index by their file names in the bundle. The index is a tar archive of `repodata`,
         including the signing keys. An rpm with an invalid signature is deleted, and MesosctlError is raised.
         """
-        downloaded, repository_dir = self._find_downloaded_rpms(), self._work / "repository"
+        downloaded = self._find_downloaded_rpms()
+        repository_dir = self._work / "repository"
         shutil.rmtree(repository_dir, ignore_errors=True)
         repository_dir.mkdir()
 
@@ -104,9 +106,10 @@ class DnfRoot(PackageRoot):
         for name in sorted({download.file for downloads in self._resolved.values() for download in downloads}):
             if name not in downloaded:
                 raise MesosctlError("dnf did not fetch this package", where=name, fix="run this again")
-            if self._run(
-                self._build_rpm_command("--define=_pkgverify_level all", "--checksig", str(downloaded[name]))
-            ).returncode:
+            check_signature = self._build_rpm_command(
+                "--define=_pkgverify_level all", "--checksig", str(downloaded[name])
+            )
+            if self._run(check_signature).returncode:
                 downloaded[name].unlink()
                 raise MesosctlError(
                     "the signature is not valid; the file was deleted", where=name, fix="run this again"
@@ -148,7 +151,8 @@ class DnfRoot(PackageRoot):
 
     def _check_tools(self) -> None:
         """Raise RefusedError unless this machine has dnf 4, rpm and createrepo_c, and can run dnf as root."""
-        if missing := [name for name in ("dnf", "rpm", "createrepo_c", *self._as_root[:1]) if not shutil.which(name)]:
+        programs = ("dnf", "rpm", "createrepo_c", *self._as_root[:1])  # the last is `unshare`, unless we are root
+        if missing := [name for name in programs if not shutil.which(name)]:
             raise RefusedError(
                 f"a bundle for {self._system.os} needs programs that this machine lacks: {', '.join(missing)}",
                 fix="apt-get install dnf rpm createrepo-c, or dnf install createrepo_c",
@@ -205,9 +209,11 @@ class DnfRoot(PackageRoot):
 
 def parse_transaction_table(output: str) -> set[Download]:
     """Return the packages in the table that dnf prints before it installs. dnf rounds their sizes."""
+    # A section "Skipping packages …" lists what dnf will not install.
+    table = re.split(r"(?m)^Skipping ", output)[0]
     return {
         Download(f"{name}-{version}.{architecture}.rpm", int(float(size) * UNITS[unit]))
-        for name, architecture, version, size, unit in ROW.findall(re.split(r"(?m)^Skipping ", output)[0])
+        for name, architecture, version, size, unit in ROW.findall(table)
     }
 
 

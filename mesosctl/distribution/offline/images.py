@@ -41,9 +41,8 @@ def fetch(name: str, architecture: str, folder: Path) -> tuple[BundledImage, Pat
     The image is pulled first if the engine does not have it. `architecture` is Docker's name for it, such as `amd64`.
     Raises MesosctlError.
     """
-    if _try_docker("image", "inspect", name) and (
-        error := _try_docker("pull", "--platform", f"linux/{architecture}", name)
-    ):
+    is_missing = bool(_try_docker("image", "inspect", name))
+    if is_missing and (error := _try_docker("pull", "--platform", f"linux/{architecture}", name)):
         raise MesosctlError(f"cannot be pulled: {error}", where=name, fix="check its name, and docker login")
 
     selection, layers = _select_variant(name, architecture)
@@ -93,4 +92,7 @@ def _select_variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]
 def _try_docker(*arguments: str) -> str:
     """Run a docker command, and return the last line of its error output if it fails, or "" if it succeeds."""
     result = subprocess.run(["docker", *arguments], capture_output=True, text=True)
-    return (result.stderr.strip().splitlines() or ["failed"])[-1] if result.returncode else ""
+    if not result.returncode:
+        return ""
+    error_lines = result.stderr.strip().splitlines()
+    return error_lines[-1] if error_lines else "failed"

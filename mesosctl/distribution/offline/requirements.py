@@ -125,7 +125,9 @@ def check_bundle_possible(cluster: Cluster, systems: Sequence[TargetSystem]) -> 
 
 def list_extra_repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepository]:
     """Return the repositories that `bootstrap` would add to a host with internet access: Docker's and that of Mesos."""
-    facts, mesos, needed = make_fresh_host_facts(system), cluster.distribution, []
+    facts = make_fresh_host_facts(system)
+    mesos = cluster.distribution
+    needed: list[SignedRepository] = []
     if cluster.with_role(Role.AGENT) and docker.choose_engine_source(cluster, facts) == "docker":
         needed.append(SignedRepository("docker", *docker.locate_repository_and_key(cluster, facts)))
 
@@ -145,12 +147,13 @@ def add_required_packages(cluster: Cluster, system: TargetSystem, extra: Sequenc
     """
     # List `extra` as a component already, because a Python among those packages is the one that the hosts will use.
     facts = make_fresh_host_facts(msgspec.structs.replace(system, components={EXTRA: tuple(extra)}))
-    by_component: dict[str, dict[str, None]] = {}
+    by_component: dict[str, dict[str, None]] = {}  # each inner dict is an ordered set of package names
     for host in cluster.hosts:
         for title, item in list_component_packages(cluster, host, facts):
             by_component.setdefault(title, {}).update(dict.fromkeys(filter(None, item.names)))
 
-    by_component["Time synchronisation"] = {TIME_SERVICES[facts.family][0]: None}
+    time_package, _ = TIME_SERVICES[facts.family]
+    by_component["Time synchronisation"] = {time_package: None}
     # The other packages may upgrade a host's OpenSSL, and OpenSSH must then be upgraded with it.
     if system.manager == "dnf":
         by_component["OpenSSH"] = dict.fromkeys(("openssh-server", "openssh-clients"))
