@@ -1,8 +1,11 @@
-"""Serves virtual IPs (VIPs) with HAProxy, for mesos-names.
+"""Serves virtual IPs (VIPs) with HAProxy, for `mesos-names`, the service discovery daemon on each host.
 
 A VIP is a stable name and address for an app. Each VIP name gets its own address on this host, where HAProxy listens
 and balances the connections over the app's tasks. The addresses are in a separate network namespace, so that their
 ports cannot conflict with the host's. HAProxy connects to the tasks from the host's network.
+
+A "route" has one port of a VIP and the tasks behind it (`upstreams`). A "slot" is a `server` line in HAProxy's
+configuration, which holds a task's host and port, or is empty. Slots can be filled and emptied without a reload.
 """
 
 from __future__ import annotations
@@ -41,13 +44,14 @@ class VipLayout(NamedTuple):
     address: str
     name: str
     is_checked: bool
+    """Whether HAProxy makes health checks of the tasks."""
     slots: int
 
 
 def probe_address(settings: NamesSettings) -> str:
-    """Return the address of a special VIP for health probes, which HAProxy answers itself on the resolver's port.
+    """Return the address of a special VIP for health probes. It is never assigned to an app's VIP.
 
-    This address is never assigned to an app's VIP.
+    HAProxy itself answers at this address, on the same port number as the DNS resolver of mesos-names.
     """
     return str(ipaddress.IPv4Network(settings.vip_network).network_address)
 
@@ -77,8 +81,8 @@ def assign_addresses(names: Collection[str], present: Mapping[str, str], network
 def render_configuration(settings: NamesSettings, listeners: Iterable[VipListener]) -> Iterator[str]:
     """Yield the pieces of HAProxy's configuration: global settings, the probe VIP, and a section for each listener.
 
-    Connections may belong to a long-lived pool. So old workers have no time limit after a reload, and idle connections
-    have the longest timeout that HAProxy allows.
+    A client may keep its connections in a long-lived pool. So HAProxy's old workers have no time limit after a reload,
+    and idle connections have the longest timeout that HAProxy allows.
     """
     yield f"""\
 # Written by mesos-names from Marathon's apps. Changes are overwritten.

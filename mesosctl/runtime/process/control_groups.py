@@ -24,10 +24,10 @@ def read_counters(file: Path) -> dict[str, int]:
 
 
 def read_memory_statistics(group: Path) -> dict[str, int | None]:
-    """Return the fields of ResourceStatistics that break down a cgroup's memory usage. Raises OSError.
+    """Return the fields of Mesos' ResourceStatistics that break down a cgroup's memory usage. Raises OSError.
 
     Shared memory is reported as anonymous memory. The kernel counts it as cache, but cannot drop it to stay within the
-    limit.
+    cgroup's memory limit.
     """
     details = read_counters(group / "memory.stat")
     swap_file = group / "memory.swap.current"

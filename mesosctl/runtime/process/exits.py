@@ -35,6 +35,7 @@ def watch_exit(pid: int) -> asyncio.Future[None]:
         os.close(descriptor)
 
     def poll(started: int | None) -> None:
+        # A different start time means that the pid has been reused.
         if not exited.done() and is_alive(pid) and start_time(pid) == started:
             loop.call_later(_POLL_SECONDS, poll, started)
         else:

@@ -17,7 +17,10 @@ from dataclasses import dataclass
 _PR_SET_CHILD_SUBREAPER = 36
 _PR_SET_NO_NEW_PRIVS = 38
 _prctl = ctypes.CDLL(None, use_errno=True).prctl
-"""libc's prctl(2). It is looked up at import, so that forked executors share it with the fork server."""
+"""libc's prctl(2).
+
+It is looked up at import, so that executors inherit it from the preloaded process that forks them.
+"""
 _SANDBOX_VARIABLE = b"MESOS_DIRECTORY="
 _KILL_PASSES = 20
 """How often a session's processes are listed and killed. One may fork while the others are being killed."""
@@ -168,7 +171,7 @@ def kill_tree(pid: int) -> None:
 
     That misses orphans. Call `kill_all` for the rest of the session once the process has exited.
     """
-    # Kill the top process first, so that it cannot react to the death of the others and report that.
+    # Kill the top process first, so that it cannot notice the death of its descendants and report that as a failure.
     _kill((pid, *find_descendants(pid)))
 
 

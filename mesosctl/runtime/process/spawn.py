@@ -53,7 +53,7 @@ class Preparation(msgspec.Struct, frozen=True):
     """Whether the container has its own process ids, and a /proc that shows them."""
     no_new_privileges: bool = False
     runs_first: bool = False
-    """Whether the executor gets a higher CPU priority than the processes that it starts.
+    """Whether the executor gets a higher CPU priority than the processes that it starts. This is not about order.
 
     Use this only for a process that has a CPU cgroup of its own.
     """
@@ -185,7 +185,8 @@ def _fork_into_pid_namespace() -> None:
         with suppress(InterruptedError):
             pid, status = os.wait()
             if pid == executor_pid:
-                # An init process cannot kill itself with a signal, so it reports a signal as a shell would.
+                # An init process cannot kill itself with a signal. So it reports the executor's signal (a negative
+                # `code`) as a shell would: 128 plus the signal's number.
                 code = os.waitstatus_to_exitcode(status)
                 os._exit(code if code >= 0 else 128 - code)
 

@@ -1,8 +1,9 @@
 """Runs a task's command as a child of the command executor, and tracks all the processes that it starts.
 
 The command runs in the executor's sandbox, as the task's user, in a process group of its own. It stays in the
-executor's session unless it has a terminal (`tty_info`). The executor is a subreaper, so even a process that daemonizes
-remains its descendant. The task counts as ended only when all of these processes have exited.
+executor's session unless it has a terminal (`tty_info`). The executor is a subreaper (prctl(2)): it inherits its
+orphaned descendants, so even a process that daemonizes remains its descendant. The task counts as ended only when all
+of these processes have exited.
 
 The module also has the helpers that turn a CommandInfo into a command line and an environment.
 """
@@ -29,12 +30,13 @@ from mesosctl.runtime.secret_values import secret_data
 
 _NO_INPUT = ((os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),)
 _IGNORED_BY_PYTHON = (signal.SIGPIPE, signal.SIGXFSZ)
+"""The signals that Python ignores. A task must get their default handling back."""
 _KILL_SECONDS = 5.0
 """How long to wait for killed processes before the task counts as ended anyway. They may be stuck in the kernel."""
 
 
 class TaskProcess:
-    """The processes of one task: its command, the command's descendants, and the commands of its checks."""
+    """The processes of one task: its command, the command's descendants, and the commands of its health checks."""
 
     def __init__(self, environment: Mapping[str, str], user: str | None, exited: Callable[[int], None]) -> None:
         """`exited` is called with the command's wait status, once all processes of the task have exited."""
@@ -57,8 +59,8 @@ class TaskProcess:
         The process must therefore have no other children.
         """
         adopt_orphans()
-        # The loop's `add_signal_handler` would do the same, but would touch, and so copy, many memory pages that are
-        # shared with the fork server.
+        # Make SIGCHLD wake up the event loop through a pipe. The loop's `add_signal_handler` would do the same. But it
+        # would touch many memory pages that this process shares with the process that forked it, and so copy them.
         signals, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
         signal.signal(signal.SIGCHLD, _wake_up)

@@ -75,8 +75,9 @@ def become_user(user: str | None) -> None:
 
 
 def is_root(user: str | None) -> bool:
-    """Return whether a user might be root. To be safe, an unknown user and None (the agent's own user) count as
-    root.
+    """Return whether a user might be root.
+
+    To be safe, an unknown user and None (the agent's own user) count as root.
     """
     try:
         return user is None or pwd.getpwnam(user).pw_uid == 0

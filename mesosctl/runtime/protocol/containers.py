@@ -1,7 +1,7 @@
 """The Mesos messages that describe how a task or an executor runs: its command, environment, network and container.
 
-They mirror the protobuf package `mesos.v1`. The number in each `Annotated[...]` is the protobuf field number, and a
-default in `written(...)` appears in JSON even when it is unchanged (see `wire`).
+They mirror the protobuf package `mesos.v1`. The number in each `Annotated[...]` is the protobuf field number (see
+`wire`). A field whose default is `written(...)` appears in JSON even when it has that default.
 """
 
 from __future__ import annotations
