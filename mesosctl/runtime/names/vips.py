@@ -64,15 +64,17 @@ def assign_addresses(names: Collection[str], present: Mapping[str, str], network
     none.
     """
     pool = ipaddress.IPv4Network(network)
-    size = pool.num_addresses - 2
+    size = pool.num_addresses - 2  # without the network and broadcast addresses
     addresses = {
         name: address for name, address in present.items() if name in names and ipaddress.ip_address(address) in pool
     }
 
     taken = set(addresses.values())
-    for name in sorted(set(names) - addresses.keys())[: size - len(taken)]:
-        start = zlib.crc32(name.encode())
-        candidates = (str(pool[1 + (start + step) % size]) for step in range(size))
+    new_names = sorted(set(names) - addresses.keys())
+    free_count = size - len(taken)
+    for name in new_names[:free_count]:
+        name_hash = zlib.crc32(name.encode())
+        candidates = (str(pool[1 + (name_hash + step) % size]) for step in range(size))
         addresses[name] = next(address for address in candidates if address not in taken)
         taken.add(addresses[name])
     return addresses
@@ -117,7 +119,8 @@ frontend _probe
 """
 
     for address, backend in listeners:
-        yield f"listen {backend.name}\n  balance leastconn\n  bind {address}:{backend.route.index}{namespace}\n"
+        port = backend.route.index
+        yield f"listen {backend.name}\n  balance leastconn\n  bind {address}:{port}{namespace}\n"
         check = " check inter 10s downinter 1s rise 1" if backend.route.checked else ""
         for number, slot in enumerate(backend.slots):
             server = f"{slot[0]}:{slot[1]}" if slot else "127.0.0.1:1 disabled"
@@ -134,7 +137,7 @@ class VipBalancer(Haproxy):
         self._layouts: list[VipLayout] = []
         self._needs_reload = False
         """Whether the last update failed, so that HAProxy's state is unknown."""
-        Path(settings.run_dir, "empty").mkdir(exist_ok=True)
+        Path(settings.run_dir, "empty").mkdir(exist_ok=True)  # HAProxy's chroot
         # A previous HAProxy may still be running, to finish its connections. Its socket must not be used.
         Path(settings.run_dir, "master.sock").unlink(missing_ok=True)
 

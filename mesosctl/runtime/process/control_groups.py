@@ -59,6 +59,7 @@ def find_container_group(pid: int, container_id: str, controller: str) -> Path:
     """
     for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines():
         _, controllers, path = line.split(":", 2)
+        # The line of cgroup v2, the unified hierarchy, lists no controllers.
         is_unified = not controllers and _MOUNTED_AT.joinpath("cgroup.controllers").exists()
         if not is_unified and controller not in controllers.split(","):
             continue

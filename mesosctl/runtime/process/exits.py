@@ -34,10 +34,10 @@ def watch_exit(pid: int) -> asyncio.Future[None]:
         loop.remove_reader(descriptor)
         os.close(descriptor)
 
-    def poll(started: int | None) -> None:
+    def poll(original_start_time: int | None) -> None:
         # A different start time means that the pid has been reused.
-        if not exited.done() and is_alive(pid) and start_time(pid) == started:
-            loop.call_later(_POLL_SECONDS, poll, started)
+        if not exited.done() and is_alive(pid) and start_time(pid) == original_start_time:
+            loop.call_later(_POLL_SECONDS, poll, original_start_time)
         else:
             finish()
 

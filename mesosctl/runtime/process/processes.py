@@ -46,14 +46,15 @@ def read_processes() -> Iterator[Process]:
     for name in os.listdir("/proc"):
         if name.isdigit():
             with suppress(OSError), open(f"/proc/{name}/stat", "rb") as file:
+                # The fields after the command's name, which is in parentheses. Index 0 is field 3 in proc(5).
                 fields = file.read().rpartition(b")")[2].split()
                 yield Process(
                     pid=int(name),
                     parent=int(fields[1]),
                     session=int(fields[3]),
                     is_zombie=fields[0] in _ZOMBIE_STATES,
-                    user_ticks=int(fields[11]) + int(fields[13]),
-                    system_ticks=int(fields[12]) + int(fields[14]),
+                    user_ticks=int(fields[11]) + int(fields[13]),  # utime + cutime
+                    system_ticks=int(fields[12]) + int(fields[14]),  # stime + cstime
                     resident_pages=int(fields[21]),
                 )
 
@@ -76,7 +77,8 @@ def is_alive(pid: int) -> bool:
     """Check that a process is neither a zombie nor gone."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
-            return file.read().rpartition(b")")[2].split()[0] not in _ZOMBIE_STATES
+            state = file.read().rpartition(b")")[2].split()[0]
+            return state not in _ZOMBIE_STATES
     except OSError:
         return False
 
@@ -109,17 +111,20 @@ def _read_members_by_leader(leaders: Iterable[int]) -> dict[int, list[Process]]:
         sessions[process.session].append(process)
         children[process.parent].append(process)
 
-    families = {}
+    members_by_leader = {}
     for leader in leaders:
-        waiting = [*sessions.get(leader, ()), *([all_processes[leader]] if leader in all_processes else ())]
+        waiting = list(sessions.get(leader, ()))
+        if leader in all_processes:
+            waiting.append(all_processes[leader])
+
         by_pid: dict[int, Process] = {}
         while waiting:
             process = waiting.pop()
             if process.pid not in by_pid:
                 by_pid[process.pid] = process
                 waiting += children.get(process.pid, ())
-        families[leader] = [process for process in by_pid.values() if not process.is_zombie]
-    return families
+        members_by_leader[leader] = [process for process in by_pid.values() if not process.is_zombie]
+    return members_by_leader
 
 
 def adopt_orphans() -> None:
@@ -152,18 +157,20 @@ def sandbox_of(pid: int) -> str | None:
     return None
 
 
-def signal_all(group: int | None, pids: Iterable[int], number: int) -> None:
+def signal_all(group: int | None, pids: Iterable[int], signal_number: int) -> None:
     """Send a signal to the process group `group`, if given, and to `pids`. Each process gets it only once."""
-    others = []
+    pids_outside_group = []
     for pid in pids:
         with suppress(ProcessLookupError):
             if os.getpgid(pid) != group:
-                others.append(pid)
+                pids_outside_group.append(pid)
 
-    for target in others if group is None else (-group, *others):
+    # For kill(2), a negative number stands for a process group.
+    targets = pids_outside_group if group is None else [-group, *pids_outside_group]
+    for target in targets:
         # A process may have exited, or switched to another user.
         with suppress(ProcessLookupError, PermissionError):
-            os.kill(target, number)
+            os.kill(target, signal_number)
 
 
 def kill_tree(pid: int) -> None:
@@ -205,12 +212,12 @@ def measure_sessions(leaders: Iterable[int]) -> dict[int, Usage]:
     """
     ticks_per_second, page_size = os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE")
     usage_by_leader: dict[int, Usage] = {}
-    for leader, family in _read_members_by_leader(leaders).items():
-        if family:
+    for leader, members in _read_members_by_leader(leaders).items():
+        if members:
             usage_by_leader[leader] = Usage(
-                user_seconds=sum(process.user_ticks for process in family) / ticks_per_second,
-                system_seconds=sum(process.system_ticks for process in family) / ticks_per_second,
-                resident_bytes=sum(process.resident_pages for process in family) * page_size,
+                user_seconds=sum(process.user_ticks for process in members) / ticks_per_second,
+                system_seconds=sum(process.system_ticks for process in members) / ticks_per_second,
+                resident_bytes=sum(process.resident_pages for process in members) * page_size,
             )
     return usage_by_leader
 
@@ -222,6 +229,7 @@ def start_time(pid: int) -> int | None:
     """
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
-            return int(file.read().rpartition(b")")[2].split()[19])
+            fields = file.read().rpartition(b")")[2].split()
+            return int(fields[19])  # `starttime` in proc(5)
     except (FileNotFoundError, ProcessLookupError):
         return None

@@ -133,7 +133,7 @@ def _join_cgroup(group: str) -> None:
         file = os.open(f"{group}/tasks", os.O_WRONLY)
     except FileNotFoundError:
         file = os.open(f"{group}/cgroup.procs", os.O_WRONLY)
-    os.write(file, b"0")
+    os.write(file, b"0")  # 0 stands for the writer itself
     os.close(file)
 
 
@@ -213,9 +213,9 @@ def _unshare(flags: int) -> None:
 
 def _mount(source: str | None, target: str, flags: int, kind: str | None = None) -> None:
     libc = ctypes.CDLL(None, use_errno=True)
-    encoded = [
+    source_bytes, target_bytes, kind_bytes = (
         text.encode(sys.getfilesystemencoding()) if text is not None else None for text in (source, target, kind)
-    ]
-    if libc.mount(encoded[0], encoded[1], encoded[2], ctypes.c_ulong(flags), None) != 0:
+    )
+    if libc.mount(source_bytes, target_bytes, kind_bytes, ctypes.c_ulong(flags), None) != 0:
         error = ctypes.get_errno()
         raise OSError(error, f"mount: {os.strerror(error)}", target)

@@ -61,10 +61,10 @@ class TaskProcess:
         adopt_orphans()
         # Make SIGCHLD wake up the event loop through a pipe. The loop's `add_signal_handler` would do the same. But it
         # would touch many memory pages that this process shares with the process that forked it, and so copy them.
-        signals, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        reader, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
         signal.signal(signal.SIGCHLD, _wake_up)
-        asyncio.get_running_loop().add_reader(signals, self._on_sigchld, signals)
+        asyncio.get_running_loop().add_reader(reader, self._on_sigchld, reader)
         self._is_subreaper = True
 
     def _on_sigchld(self, signals: int) -> None:
@@ -161,18 +161,20 @@ class TaskProcess:
             self._finish()
         elif not self._is_stopping:
             signal_all(None, find_descendants(os.getpid()), signal.SIGKILL)
-            self._kill_timeout = self._kill_timeout or asyncio.get_running_loop().call_later(
-                _KILL_SECONDS, self._finish
-            )
+            if self._kill_timeout is None:
+                self._kill_timeout = asyncio.get_running_loop().call_later(_KILL_SECONDS, self._finish)
 
     def _reap_orphans(self) -> set[int]:
         """Reap the adopted processes that have exited, and return the pids of those that are still running."""
-        while self._is_subreaper:
+        if not self._is_subreaper:
+            return set()
+
+        while True:
             orphans = children_of_self() - self._check_pids - {self._pid or 0}
+            reaped = [pid for pid in orphans if os.waitpid(pid, os.WNOHANG)[0] != 0]
             # A process that has exited since the listing may have left children, so list again after reaping any.
-            if not [pid for pid in orphans if os.waitpid(pid, os.WNOHANG)[0]]:
+            if not reaped:
                 return orphans
-        return set()
 
     def _finish(self) -> None:
         status, self._status = self._status, None
@@ -222,7 +224,7 @@ class Terminal:
     def __init__(self, tty: TTYInfo, user: str | None) -> None:
         """Open the terminal. Raises OSError and LookupError."""
         self._ours, self.end = open_terminal(tty, user)
-        """`end` is the descriptor that the task gets. `start_copying` closes the executor's copy of it."""
+        """`end` is the slave side, which the task gets. `start_copying` closes the executor's copy of it."""
         os.set_blocking(self._ours, False)
 
     def start_copying(self) -> None:
@@ -283,14 +285,12 @@ def role_environment(task: TaskInfo) -> dict[str, str]:
 def with_environment(base: Mapping[str, str], environment: Environment | None) -> dict[str, str]:
     """Return `base` updated with the variables of an Environment message, including secrets. Raises ValueError."""
     variables = environment.variables if environment else ()
-    return {
-        **base,
-        **{
-            variable.name: variable_value(variable)
-            for variable in variables
-            if variable.value is not None or variable.secret
-        },
+    additions = {
+        variable.name: variable_value(variable)
+        for variable in variables
+        if variable.value is not None or variable.secret
     }
+    return {**base, **additions}
 
 
 def variable_value(variable: Environment.Variable) -> str:

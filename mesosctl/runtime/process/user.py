@@ -68,10 +68,10 @@ def build_user_arguments(user: str | None) -> dict[str, Any]:
 
 def become_user(user: str | None) -> None:
     """Switch this process permanently to a user. Raises OSError and LookupError."""
-    if ids := build_user_arguments(user):
-        os.setgroups(ids["extra_groups"])
-        os.setgid(ids["group"])
-        os.setuid(ids["user"])
+    if arguments := build_user_arguments(user):
+        os.setgroups(arguments["extra_groups"])
+        os.setgid(arguments["group"])
+        os.setuid(arguments["user"])
 
 
 def is_root(user: str | None) -> bool:
