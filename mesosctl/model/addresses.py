@@ -1,9 +1,9 @@
 """The address at which the other hosts reach a host that the inventory does not list by its own IP address.
 
 The inventory has whatever the operator would type after `ssh`: a name, an alias, `localhost`, or a public address. That
-is the host's *entry*. mesosctl connects to the entry, and the cluster record, which the servers keep, identifies the
-host by it. Services, however, need an address that the other hosts can reach. `mesosctl.tasks.network.addresses` finds
-that one in the facts that the hosts report.
+is the host's *entry*. mesosctl connects to the entry, and the list of members that the servers keep (the cluster
+record) identifies the host by its entry. Services, however, need an address that the other hosts can reach.
+`mesosctl.tasks.network.addresses` finds that address in the facts that the hosts report.
 
 In the stored record and on `Host`, such an address is called a *place*.
 """
@@ -23,9 +23,12 @@ class AddressKind(StrEnum):
     RESOLVED = "resolved"
     """The other hosts resolve the entry to the address."""
     FOUND = "found"
-    """The entry means nothing to the other hosts. The address is the only one that they can reach."""
+    """The entry means nothing to the other hosts. Of the host's own addresses, they can reach only this one."""
     NAME = "name"
-    """An earlier release has configured the services with the entry, and that works. They keep using it."""
+    """An earlier release of mesosctl has configured the services with the entry itself, and that works.
+
+    The services keep using the entry.
+    """
 
 
 @frozen(kw_only=True)
@@ -36,12 +39,14 @@ class ClusterAddress:
     ip: str
     kind: AddressKind
     further_ips: tuple[str, ...] = ()
-    """For the kind `NAME`, the other addresses of that name. Programs that resolve it themselves may use any of
-    them.
+    """For the kind `NAME`, the other addresses to which the entry resolves.
+
+    Programs that resolve the entry themselves may use any of them.
     """
     agent_listens_on_all: bool = False
-    """Whether the host's agent has run without a fixed address. Running executors may then know it by any of its
-    addresses.
+    """Whether the host's agent has run without a fixed address.
+
+    Running executors may then know the agent by any of the host's addresses.
     """
 
     @property

@@ -17,7 +17,7 @@ def format_replace_command(names: Iterable[str]) -> str:
 
 
 def make_advice(name: str) -> str:
-    """Return the advice for one host. It applies only if the stored key is not pinned in the inventory."""
+    """Return the advice for one host. It applies only if the expected key is not written in the inventory itself."""
     return (
         "someone may be intercepting the connection, or the host was reinstalled: ask its owner, "
         f"compare the fingerprint, then: {format_replace_command([name])}"

@@ -1,9 +1,17 @@
 """The cluster as an immutable value, which holds the hosts and all sections of an inventory.
 
 Loading an inventory returns a `DeclaredCluster`. `mesosctl.inventory.resolve.resolve_cluster` completes it with what
-the hosts report, and returns a `Cluster`. Each field that is declared with `setting(...)` or `inventory_key(...)` is a
-top-level key of the inventory. The "control machine" is the one that runs mesosctl, and the "bundled" programs are
-mesosctl's own Mesos and Marathon.
+the hosts report, and returns a `Cluster`. Each field that is declared with `setting(default, kind, description)` or
+`inventory_key(kind, description)` is a top-level key of the inventory. The kind parses the key's value, and the
+description is shown to users.
+
+Words used here:
+
+    control machine    the machine that runs mesosctl
+    bundled            mesosctl's own Mesos and Marathon, as opposed to Apache's
+    edition            a numbered set of defaults, which an existing cluster keeps when mesosctl is upgraded
+    lists              the short form of an inventory, which lists its hosts by role instead of under `hosts`
+    run                one command's work on the hosts
 """
 
 from __future__ import annotations
@@ -57,7 +65,7 @@ if TYPE_CHECKING:
 Settings = TypeVar("Settings")
 
 MOVING = "moving"
-"""The value of `secure` while a running cluster is secured."""
+"""The value of `secure` while a running cluster is being switched to passwords and TLS."""
 
 
 FIRST_EDITION, LATEST_EDITION = 1, 2
@@ -190,11 +198,16 @@ class DeclaredCluster:
     path: Path
     """The inventory file that the cluster was read from."""
     origins: Origins = Origins()
+    """Which values the inventory does not state, and whether they come from the edition or from the hosts."""
     state_dir: Path
     """The control machine's folder for this cluster's known_hosts, keys, audit log and lock."""
     keys: Keys = Keys()
+    """The cluster's own SSH keys."""
     record: Record | None = None
-    """The cluster record, which the servers keep, as it was before this run. Set by `resolve_cluster`."""
+    """What the servers remember about the cluster, such as its members, as it was before this run.
+
+    Set by `resolve_cluster`.
+    """
     vault: Vault | None = None
     """The certificates and passwords of a secured cluster."""
     users: Users = ()
@@ -202,11 +215,17 @@ class DeclaredCluster:
     secret_keys: SecretKeys = field(default=(), repr=False)
     """The keys that encrypt the secrets of apps. Set by a run."""
     shared_login: SharedLogin = SharedLogin()
-    """The progress in replacing the agents' shared credential. Set by a run that finds it on the hosts."""
+    """The progress in giving each agent its own credential, instead of the shared one of earlier releases.
+
+    Set by a run that finds the shared credential on the hosts.
+    """
     bundles: Mapping[Platform, Bundle] = field(default_factory=dict, hash=False)
     """The bundled runtime, packed for the platforms of the hosts (`mesosctl.distribution.bundled` fills it in)."""
     own: Mapping[type, Any] = field(default_factory=dict, hash=False)
-    """Settings of components that declare their own section of the inventory, by the class of the section."""
+    """The values of inventory sections that are declared outside this package, such as `Ingress`, by their class.
+
+    Use `settings` to read them.
+    """
     derived: dict[Any, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """Values derived from the cluster, cached by `once_per_cluster`."""
 
@@ -243,7 +262,7 @@ class DeclaredCluster:
         )
 
     def settings(self, section: type[Settings]) -> Settings:
-        """Return the values of a component's own section, such as `Ingress`, or its defaults."""
+        """Return the values of a section that is declared outside this package, such as `Ingress`, or its defaults."""
         settings = self.own.get(section)
         return settings if isinstance(settings, section) else section()
 
@@ -263,6 +282,7 @@ class DeclaredCluster:
         secrets += [login.password for login in self.docker.logins.values()]
         secrets += [secret for settings in self.own.values() for secret in getattr(settings, "secrets", ())]
 
+        # `Secret(LITERAL, text)` wraps a plain text as a secret.
         marathon_flags = self.marathon.flags
         secrets += [Secret(LITERAL, marathon_flags[name]) for name in MARATHON_SECRETS if name in marathon_flags]
         if self.mesos.authentication:

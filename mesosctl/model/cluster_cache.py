@@ -12,8 +12,9 @@ from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
 
 class HasCache(Protocol):
-    """The part of `Cluster` that the decorator needs. `Cluster` cannot be imported, because its own methods use the
-    decorator.
+    """The part of `Cluster` that the decorator needs: the dictionary `derived`, which holds the cache.
+
+    `Cluster` cannot be imported here, because its own methods use the decorator.
     """
 
     @property

@@ -3,6 +3,9 @@
 There are three kinds. The "bundled" runtime is mesosctl's own implementation of Mesos and Marathon. The others are
 Apache Mesos and its fork Clusterd, from OS packages, from a tarball, or already installed. Code that depends on the
 kind asks for a `Capability` with `cluster.can(...)`. The "control machine" is the one that runs mesosctl.
+
+A field that is declared with `setting(default, kind, description)` or `inventory_key(kind, description)` is a key of
+the inventory.
 """
 
 from __future__ import annotations
@@ -104,7 +107,8 @@ class MesosPackages:
 class Clusterd(MesosPackages):
     """Clusterd, the maintained fork of Apache Mesos, from its maker's packages.
 
-    `repository` is not a key here, because `mesosctl.tasks.mesos.clusterd` derives it for each system.
+    The inherited `repository` is not a key here, because `mesosctl.tasks.mesos.clusterd` derives it from `mirror` for
+    each operating system.
     """
 
     PACKAGE: ClassVar[str] = "aventer-mesos"
@@ -164,8 +168,9 @@ class Bundle:
 
     @property
     def name(self) -> str:
-        """The name of the release on hosts, such as `0.2.0-1f0c33e9`. The checksum tells two builds of a version
-        apart.
+        """The name of the release on hosts, such as `0.2.0-1f0c33e9`.
+
+        The checksum tells two builds of a version apart.
         """
         return f"{self.version}-{self.sha256[:8]}" if self.version else self.sha256[:12]
 
@@ -213,6 +218,7 @@ class Capability(Enum):
     """Masters can distinguish a host that has gone silent from an agent that restarts, and so need not wait as long."""
     DOCKER_ON_CGROUP_V2 = auto()
     CONTAINER_PROXY = auto()
+    """Agents pass the proxy's variables on to tasks, including those in Docker containers."""
     TASK_LIMITS = auto()
     """The limits in the inventory's section `tasks`."""
     TASK_SEPARATION = auto()
@@ -250,6 +256,7 @@ class Capability(Enum):
     EXECUTOR_TOKENS = auto()
     """An agent that issues tokens to executors accepts them without a further flag."""
     ANY_CGROUP_VERSION = auto()
+    """Agents work on hosts with cgroup v2 as well as v1."""
     KNOWN_FLAGS = auto()
     """mesosctl knows all flags of the masters, the agents and Marathon, and which of them have no effect."""
     MODULES = auto()
@@ -269,15 +276,16 @@ CAPABILITIES: Mapping[MesosKind | MarathonKind, frozenset[Capability]] = {
 }
 """The capabilities of each implementation. A cluster has those of its Mesos together with those of its Marathon.
 
-The two are determined separately. The inventory's `distribution` decides which Mesos runs, so `Cluster.can` answers
-only for that. Only the hosts know which Marathon they run (see
+The kinds of Mesos and of Marathon are determined separately. The inventory's `distribution` decides which Mesos runs,
+so `Cluster.can` answers only for Mesos. Only the hosts know which Marathon they run (see
 `mesosctl.tasks.safety_checks.runtime.detect_marathon_kind`). A test compares the table in the README with this one.
 """
 
 
 def mesos_kind_of(distribution: str | MesosTarball | MesosPackages) -> MesosKind:
-    """Return the kind of Mesos that a distribution provides. An unknown one counts as Apache's, which has the fewest
-    features.
+    """Return the kind of Mesos that a distribution provides.
+
+    An unknown distribution counts as Apache Mesos, which has the fewest features.
     """
     if distribution == "bundled":
         return MesosKind.BUNDLED

@@ -1,6 +1,7 @@
 """The inventory's section `docker`: the Docker engine of the agents, and the registries that it pulls images from.
 
-Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description.
+Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description. The
+default `NOTHING` is an empty mapping. The "bundled runtime" is mesosctl's own implementation of Mesos.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """Helpers for choosing the folder in which the machine that runs mesosctl keeps a cluster's state.
 
 Each cluster has its own folder, even if several have the same name. The first has the folder NAME, which earlier
-releases read too. The others have NAME+2, NAME+3 and so on.
+releases of mesosctl read too. The others have NAME+2, NAME+3 and so on.
 
 An inventory does not contain the cluster's id, so the folder is recognized by the "routes" of its hosts. A route is a
-host's address together with the way in which SSH reaches it. If no folder matches, the choice is only a guess until the
-hosts have reported the cluster's id (see `mesosctl.tasks.record.folder`).
+host's address as the inventory lists it (`host.entry`), together with the way in which SSH reaches it. If no folder
+matches, the choice is only a guess until the hosts have reported the cluster's id (see `mesosctl.tasks.record.folder`).
 """
 
 from __future__ import annotations

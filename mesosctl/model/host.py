@@ -1,7 +1,8 @@
 """A host of the cluster, and the roles that it can have, such as master or agent.
 
-The fields of `Host` that are declared with `setting(...)` or `inventory_key(...)` are the keys of an entry in the
-inventory's `hosts`. The others are filled in later, partly from what the host reports about itself.
+The fields of `Host` that are declared with `setting(default, kind, description)` or `inventory_key(kind, description)`
+are the keys of a host in the inventory's `hosts`. The others are filled in later, partly from what the host reports
+about itself when mesosctl first contacts it in a command (the "survey").
 """
 
 from __future__ import annotations
@@ -38,24 +39,25 @@ class Role(StrEnum):
 
 
 GIVEN_ROLES = tuple(role for role in Role if role is not Role.NAMES)
-"""The roles that `Host.roles` can have."""
+"""The roles for which an inventory can list a host, and which `Host.roles` can therefore have."""
 
 
 ROLE = Choice(
     {str(role): role for role in GIVEN_ROLES},
     {"slave": "agent", "slaves": "agent", "agents": "agent", "masters": "master", "zookeepers": "zookeeper"},
 )
+"""Parses a role. The second mapping has the synonyms that are accepted too."""
 
 
 @frozen(kw_only=True)
 class Host:
-    """A machine of the cluster, with the keys of its entry in `hosts`.
+    """A machine of the cluster, with its keys in the inventory's `hosts`.
 
     A host has three identifiers. `name` is what the operator calls it. `entry` is the address or alias under which the
     inventory lists it. `address` is what the other hosts connect to.
 
-    The keys from `zone` on can also be set in `host_settings`. These fields hold only what is specific to this host,
-    and are None or empty otherwise. `Cluster.agent` combines them with the settings for all agents.
+    The keys from `zone` on can also be set in the inventory's `host_settings`. These fields hold only what is specific
+    to this host, and are None or empty otherwise. `Cluster.agent` combines them with the settings for all agents.
     """
 
     address: str = field(
@@ -123,23 +125,25 @@ class Host:
     # command.
     name: str
     place: ClusterAddress | None = None
-    """How `address` was found. It is None if `address` is the entry itself."""
+    """The `entry`, the IP address that was found for it, and how it was found. None if `address` is the entry
+    itself.
+    """
     has_pinned_keys: bool = False
     """Whether `host_keys` come from the inventory."""
     origins: Mapping[tuple[str, ...], tuple[str, ...]] = field(default_factory=dict, compare=False)
-    """The path of the inventory key that gave the host each of its own agent settings."""
+    """For each agent setting of this host's own, the path of the inventory key that set it. See `origin`."""
     certificate: str = ""
     """The host's certificate for the TLS of Mesos, as PEM. It is empty without TLS."""
     key: Secret | None = None
     """The private key of `certificate`."""
     with_names: bool = False
-    """Whether the cluster has DNS names."""
+    """Whether the cluster has DNS names for its tasks, so that its agents have the role `NAMES`."""
     left_out: frozenset[Role] = frozenset()
     """The roles that the host would have by default, but that its operating system does not support."""
     learned_ssh_port: int | None = None
     """The port of the host's sshd, if that is not `ssh.port`.
 
-    They differ if ~/.ssh/config sets another port, or if `ssh.port` is forwarded.
+    The two differ if ~/.ssh/config sets another port, or if `ssh.port` is forwarded.
     """
 
     @property
@@ -164,7 +168,7 @@ class Host:
 
     @property
     def names_in_cluster(self) -> tuple[str, ...]:
-        """The `aliases` that the other hosts may use. An entry that serves only SSH is not among them."""
+        """The `aliases` that the other hosts may use. `entry` is among them only if they can resolve it."""
         is_resolved = self.place is not None and self.place.kind is AddressKind.RESOLVED
         return self.aliases if is_resolved else tuple(dict.fromkeys((self.name, self.address)))
 
@@ -175,7 +179,11 @@ class Host:
         return role in self.roles
 
     def origin(self, *setting: str) -> tuple[str, ...]:
-        """Return the path of the key that gives the host's agent a setting, such as `"flags", "isolation"`."""
+        """Return the path of the inventory key from which the host's agent gets a setting, for use in messages.
+
+        For `origin("flags", "isolation")`, that is the host's own key if it has one, and otherwise
+        `mesos.agent.flags.isolation`.
+        """
         return self.origins.get(setting, ("mesos", "agent", *setting))
 
     @property

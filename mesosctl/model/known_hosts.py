@@ -54,8 +54,9 @@ class KnownHosts:
         return [entry for entry in self._find_entries(known_name(name, port)) if not entry.authority]
 
     def authorities(self, name: str, port: int) -> list[HostKeyEntry]:
-        """Return the entries of the CAs for a name or address. As in OpenSSH, one without a port applies to every
-        port.
+        """Return the entries of the CAs for a name or address.
+
+        As in OpenSSH, an entry without a port applies to every port.
         """
         names = dict.fromkeys([known_name(name, port), name.lower()])
         return [entry for known in names for entry in self._find_entries(known) if entry.authority]
@@ -66,15 +67,16 @@ class KnownHosts:
         return frozenset(self._revoked)
 
     def _find_entries(self, known: str) -> list[HostKeyEntry]:
-        """Return all entries whose names, hash or patterns match a name in the form of `known_name`."""
+        """Return all entries whose names, hash or patterns match `name`, which is a result of `known_name`."""
         entries = list(self._plain.get(known, ()))
         entries += [entry for salt, digest, entry in self._hashed if _hash_name(salt, known) == digest]
         entries += [entry for patterns, entry in self._patterns if matches(known, patterns)]
         return entries
 
     def _add_line(self, fields: list[str], number: int) -> None:
-        """Index the key in one line, given as its words, by the line's names. Comments and malformed lines are
-        skipped.
+        """Index the key in one line by the line's names. Comments and malformed lines are skipped.
+
+        `fields` are the words of the line, and `number` is its line number.
         """
         revoked, authority = (fields[:1] == [marker] for marker in ("@revoked", "@cert-authority"))
         if revoked or authority:

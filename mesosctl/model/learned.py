@@ -3,6 +3,13 @@
 `resolve_cluster` learns these from the facts that the hosts report, as a `Learned`. The machine that runs mesosctl
 keeps a copy in the cluster's state folder. That copy is applied whenever the inventory is loaded, so that commands
 which gather no facts, such as `status` and `render`, have these values too.
+
+Words used here:
+
+    entry       the address or alias by which the inventory lists a host
+    place       a `ClusterAddress`: an entry, with the IP address at which the other hosts reach that host
+    left out    said of an optional role or a default that is not applied, because a host cannot support it
+    origins     the part of a cluster that records which of its values the inventory does not state
 """
 
 from __future__ import annotations
@@ -27,7 +34,9 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
         return cluster
 
     cluster = replace(cluster, hosts=apply_addresses(cluster.hosts, learned.places))
+    # Only an inventory that lists its hosts by role leaves the ZooKeeper ids to be learned.
     ids = _assign_ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_lists else {}
+    # The `address` of an unsupported role is the host's entry.
     reasons = {(item.address, item.role): item.reason for item in learned.unsupported}
     ssh_ports = dict(learned.ssh_ports)
 
@@ -70,6 +79,7 @@ def apply_addresses(hosts: Sequence[Host], places: Sequence[ClusterAddress]) -> 
 
 def optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
     """Yield the roles that a host would lose if its system could not run them. A host never loses its only role."""
+    # DNS names are optional only if they were enabled by a default (`origins.edition`), and not by the inventory.
     if host.with_names and host.has(Role.AGENT) and key_of(Role.NAMES) in cluster.origins.edition:
         yield Role.NAMES
     declared = _declared_roles(host)
@@ -77,7 +87,7 @@ def optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
 
 
 def key_of(role: Role) -> str:
-    """Return how a note about left-out defaults refers to the setting that gives hosts this role."""
+    """Return the words for the setting that gives hosts this role, as used in a note that the role was left out."""
     return "names.enabled" if role is Role.NAMES else f"the role {role}"
 
 
@@ -99,7 +109,7 @@ def _set_roles_and_id(host: Host, left_out: frozenset[Role], zookeeper_id: int |
 
 
 def _assign_ids_by_address(cluster: DeclaredCluster, known: ZooKeeperIds) -> Mapping[str, int]:
-    """Return the id of each ZooKeeper server, by its address. A new server gets one above all others.
+    """Return the id of each ZooKeeper server, by its address. A new server gets an id above all others.
 
     Gaps are not filled, because ZooKeeper 3.4 lets a server join only with the highest id.
     """

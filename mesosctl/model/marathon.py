@@ -1,6 +1,7 @@
 """The inventory's section `marathon`, which configures Marathon on the hosts with that role.
 
-Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description.
+Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description. The
+default `NOTHING` is an empty mapping. The "bundled" Marathon is mesosctl's own implementation.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """The inventory's section `mesos` and its subsections, which configure the Mesos masters and agents.
 
 Each field that is declared with `setting(...)` or `inventory_key(...)` is a key, with its default, the kind of its
-value, and its description. "The loader" is `mesosctl.inventory`, which reads the file into these classes.
+value, and its description. The default `NOTHING` is an empty mapping. "The loader" is `mesosctl.inventory`, which reads
+the file into these classes. The "bundled" runtime is mesosctl's own implementation of Mesos.
 """
 
 from __future__ import annotations
@@ -110,7 +111,7 @@ class Tls:
     certificate: str = field(
         metadata=inventory_key(form.HOSTS_FILE, "Certificate of a host, as PEM.", example='"tls/{host}.pem"')
     )
-    """A path on the control machine, in which `{host}` stands for the host's name. The same goes for `key`."""
+    """A path on the machine that runs mesosctl, in which `{host}` stands for the host's name. So is `key`."""
     key: str = field(
         metadata=inventory_key(
             form.HOSTS_FILE, "Its private key, as PEM, without a passphrase.", example='"tls/{host}.key"'
@@ -164,7 +165,10 @@ class Mesos:
 
 @frozen(kw_only=True)
 class SharedLogin:
-    """The progress of a cluster in replacing the credential that all agents shared in earlier releases."""
+    """The progress of a cluster in giving each agent its own credential.
+
+    In earlier releases of mesosctl, all agents shared one. This class is not a section of the inventory.
+    """
 
     accepted: bool | None = None
     """Whether the masters should accept the shared credential. With None, each master keeps its current setting."""

@@ -1,7 +1,7 @@
 """Records which parts of a cluster its inventory does not state, and where they come from instead.
 
-Some come from the "edition", the numbered set of defaults that the key `defaults` selects. Others are learned from the
-hosts, such as their addresses and ZooKeeper ids. `Cluster.origins` holds an `Origins`.
+Some come from the "edition", the numbered set of defaults that the inventory's key `defaults` selects. Others are
+learned from the hosts, such as their addresses and ZooKeeper ids. `Cluster.origins` holds an `Origins`.
 """
 
 from __future__ import annotations
@@ -46,43 +46,45 @@ class Unsupported(NamedTuple):
 class Learned:
     """The values that only the hosts can tell.
 
-    A command that gathers the hosts' facts reads them from those. Other commands use what the last such run stored.
+    A command that gathers the hosts' facts reads the values from these facts. Other commands use the values that the
+    last such command stored.
     """
 
     zookeeper: ZooKeeperIds = ZooKeeperIds()
     unsupported: tuple[Unsupported, ...] = ()
     places: tuple[ClusterAddress, ...] = ()
-    """The address at which the other hosts reach each host that the inventory lists by something else."""
+    """The address at which the other hosts reach a host, for each host that the inventory lists by another name."""
     ssh_ports: tuple[tuple[str, int], ...] = ()
     """The name and the real SSH port of each host whose sshd does not listen on its `ssh.port`."""
 
 
 @frozen(kw_only=True)
 class Origins:
-    """What a cluster's inventory leaves out, and what has been filled in for it."""
+    """What a cluster's inventory does not state, and what has been filled in for it."""
 
     has_lists: bool = False
-    """Whether the inventory lists its hosts by role. It then has no ZooKeeper ids, and the hosts record them
-    instead.
+    """Whether the inventory lists its hosts by role (`masters`, `agents` …), and not under `hosts`.
+
+    Such an inventory has no ZooKeeper ids. The hosts record them instead.
     """
     is_unnamed: bool = False
-    """Whether the inventory has no name yet. The first command that changes the cluster writes `Cluster.name` into
-    it.
+    """Whether the inventory has no name yet.
+
+    The first command that changes the cluster then writes `Cluster.name` into the inventory.
     """
     omits_selinux: bool = False
-    """Whether the inventory sets no SELinux mode. The default is then only an upper limit, and never turns SELinux
-    on.
-    """
+    """Whether the inventory sets no SELinux mode. If so, SELinux stays disabled on the hosts where it is disabled."""
     omits_edition: bool = False
-    """Whether the inventory has lists but names no edition. The cluster then has the edition that its servers
-    recorded.
+    """Whether the inventory lists its hosts by role, but names no edition.
+
+    The cluster then has the edition that its servers recorded.
     """
     overridden: frozenset[str] = frozenset()
-    """The keys of any edition that the inventory sets itself."""
+    """The keys that some edition has a default for, but that the inventory sets itself."""
     edition: frozenset[str] = frozenset()
     """The keys, as paths with dots, whose values come from the edition of the defaults."""
     missing_defaults: frozenset[str] = frozenset()
-    """For an inventory without an edition, the keys that the first one would set."""
+    """For an inventory without an edition, the keys that edition 1 would set."""
     left_out: tuple[LeftOut, ...] = ()
     learned: Learned = Learned()
 

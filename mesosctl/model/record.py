@@ -54,7 +54,7 @@ class Member:
 
     @property
     def user(self) -> str:
-        """The SSH user with which the operator who stored this revision of the record logs in to the host."""
+        """The SSH user for the host, as configured by the operator who stored this revision of the record."""
         return str(self.settings.get("ssh", {}).get("user", _DEFAULT_USER))
 
     def with_user(self, user: str) -> Member:
@@ -120,7 +120,7 @@ class Record:
     It is also 1 for a cluster that has no edition.
     """
     issued: tuple[Issued, ...] = ()
-    """The certificates that hosts may have."""
+    """The certificates that were issued to hosts, and have not been revoked."""
     revoked: tuple[Revocation, ...] = ()
     """The hosts that have left the cluster, with their revoked certificates."""
     revoked_keys: tuple[str, ...] = ()
@@ -128,8 +128,9 @@ class Record:
     other_addresses: tuple[str, ...] = ()
     """Addresses in the servers' configuration that are not the `address` of a member.
 
-    These are the addresses behind the inventory's entries, and hosts that were listed but never reached. They are
-    recorded so that they are not mistaken for members that an earlier release of mesosctl has added.
+    These are the IP addresses of members that the inventory lists by a name or alias, and hosts that were listed but
+    never reached. An earlier release of mesosctl adds members without updating the record, so any other unknown address
+    in the configuration is taken for such a member.
     """
 
     @property
@@ -233,8 +234,8 @@ def read_known_routes(state: ClusterState) -> set[str]:
 def find_likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterState:
     """Return the state folder that most likely belongs to a cluster, since several clusters may have the same name.
 
-    The folder that knows the most of `routes` wins. In a tie, a folder that was imported for this inventory is
-    preferred, and then one that this inventory has used before.
+    The folder that knows the most of `routes` wins. In a tie, a folder that `mesosctl state import` has filled for this
+    inventory is preferred, and then one that this inventory has used before.
     """
 
     def score_folder(state: ClusterState) -> tuple[int, bool, bool]:
