@@ -288,6 +288,7 @@ class DeclaredCluster:
         if self.mesos.authentication:
             secrets += self.mesos.authentication.credentials.values()
         if self.vault:
+            # The passwords of these principals are not stored, but derived. The first is the one in use.
             principals = (METRICS, NAMES, *(agent_principal(host.name) for host in self.with_role(Role.AGENT)))
             secrets += [Secret(LITERAL, self.vault.derive_passwords(name)[0]) for name in principals]
 

@@ -66,11 +66,11 @@ class KnownHosts:
         """The keys that are marked `@revoked`, for any name."""
         return frozenset(self._revoked)
 
-    def _find_entries(self, known: str) -> list[HostKeyEntry]:
+    def _find_entries(self, name: str) -> list[HostKeyEntry]:
         """Return all entries whose names, hash or patterns match `name`, which is a result of `known_name`."""
-        entries = list(self._plain.get(known, ()))
-        entries += [entry for salt, digest, entry in self._hashed if _hash_name(salt, known) == digest]
-        entries += [entry for patterns, entry in self._patterns if matches(known, patterns)]
+        entries = list(self._plain.get(name, ()))
+        entries += [entry for salt, digest, entry in self._hashed if _hash_name(salt, name) == digest]
+        entries += [entry for patterns, entry in self._patterns if matches(name, patterns)]
         return entries
 
     def _add_line(self, fields: list[str], number: int) -> None:
@@ -78,18 +78,21 @@ class KnownHosts:
 
         `fields` are the words of the line, and `number` is its line number.
         """
-        revoked, authority = (fields[:1] == [marker] for marker in ("@revoked", "@cert-authority"))
+        revoked = fields[:1] == ["@revoked"]
+        authority = fields[:1] == ["@cert-authority"]
         if revoked or authority:
             fields = fields[1:]
         if len(fields) < 3 or fields[0].startswith(("#", "@")):
             return
 
-        names, entry = fields[0].lower(), HostKeyEntry(f"{fields[1]} {fields[2]}", number, revoked, authority)
+        names_field, key_type, key_text = fields[:3]
+        entry = HostKeyEntry(f"{key_type} {key_text}", number, revoked, authority)
         if revoked:
             self._revoked.add(entry.key)
 
+        names = names_field.lower()
         if names.startswith("|1|"):
-            self._add_hashed_entry(fields[0], entry)
+            self._add_hashed_entry(names_field, entry)
         elif any(character in names for character in "*?!"):
             self._patterns.append((names.split(","), entry))
         else:

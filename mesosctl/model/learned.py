@@ -30,7 +30,8 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
     Each host gets its address, SSH port and ZooKeeper id, and loses the optional roles that it cannot run. A new
     ZooKeeper server gets an unused id.
     """
-    if learned == cluster.origins.learned == Learned():
+    nothing_learned = Learned()
+    if learned == nothing_learned and cluster.origins.learned == nothing_learned:
         return cluster
 
     cluster = replace(cluster, hosts=apply_addresses(cluster.hosts, learned.places))
@@ -41,19 +42,20 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
     ssh_ports = dict(learned.ssh_ports)
 
     hosts = []
-    left_out: dict[tuple[Role, str], list[str]] = {}
+    host_names_by_role_and_reason: dict[tuple[Role, str], list[str]] = {}
     for host in cluster.hosts:
         if host.learned_ssh_port != ssh_ports.get(host.name):
             host = replace(host, learned_ssh_port=ssh_ports.get(host.name))
         unsupported_roles = [role for role in optional_roles(cluster, host) if (host.entry, role) in reasons]
         for role in unsupported_roles:
-            left_out.setdefault((role, reasons[host.entry, role]), []).append(host.name)
+            host_names_by_role_and_reason.setdefault((role, reasons[host.entry, role]), []).append(host.name)
         hosts.append(_set_roles_and_id(host, frozenset(unsupported_roles), ids.get(host.address, host.zookeeper_id)))
 
     # Replace the notes about roles that single hosts lack, and keep those about the whole cluster.
     cluster_wide = (default for default in cluster.origins.left_out if not default.hosts)
     on_hosts = (
-        LeftOut(key=key_of(role), reason=reason, hosts=tuple(names)) for (role, reason), names in left_out.items()
+        LeftOut(key=key_of(role), reason=reason, hosts=tuple(names))
+        for (role, reason), names in host_names_by_role_and_reason.items()
     )
     origins = replace(cluster.origins, learned=learned, left_out=(*cluster_wide, *on_hosts))
     return replace(cluster, hosts=tuple(hosts), origins=origins)
@@ -66,13 +68,15 @@ def apply_addresses(hosts: Sequence[Host], places: Sequence[ClusterAddress]) -> 
     def apply_address(host: Host) -> Host:
         place = by_entry.get(host.entry)
         if host.place and host.place.kind is AddressKind.GIVEN:
+            # The inventory gives the address, so take only the fact about the agent from what was learned.
             place = replace(host.place, agent_listens_on_all=bool(place and place.agent_listens_on_all))
-        # The inventory used to give this address, but no longer does.
         elif place and place.kind is AddressKind.GIVEN:
+            # The inventory used to give this address, but no longer does.
             place = None
-        return (
-            host if place == host.place else replace(host, place=place, address=place.address if place else host.entry)
-        )
+
+        if place == host.place:
+            return host
+        return replace(host, place=place, address=place.address if place else host.entry)
 
     return tuple(map(apply_address, hosts))
 

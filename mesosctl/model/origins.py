@@ -96,6 +96,6 @@ def describe_left_out(left_out: Iterable[LeftOut]) -> list[str]:
         keys_by_reason.setdefault((default.reason, default.hosts), []).append(default.key)
     sentences = []
     for (reason, hosts), keys in keys_by_reason.items():
-        where = f" on {host_list(list(hosts), 60)}" if hosts else ""
+        where = f" on {host_list(list(hosts), width=60)}" if hosts else ""
         sentences.append(f"left out{where}, because {reason}: {', '.join(keys)}")
     return sentences

@@ -62,7 +62,8 @@ class Member:
         ssh = {**self.settings.get("ssh", {}), "user": user}
         if user == _DEFAULT_USER:
             del ssh["user"]
-        return replace(self, settings={key: value for key, value in {**self.settings, "ssh": ssh}.items() if value})
+        settings = {**self.settings, "ssh": ssh}
+        return replace(self, settings={key: value for key, value in settings.items() if value})
 
 
 @frozen(kw_only=True)
@@ -239,7 +240,9 @@ def find_likeliest_folder(name: str, routes: set[str], inventory: Path) -> Clust
     """
 
     def score_folder(state: ClusterState) -> tuple[int, bool, bool]:
-        is_imported, is_used = (is_noted(inventory, note) for note in (state.imported, state.inventories))
+        # Each of these two files lists paths of inventories.
+        is_imported = is_noted(inventory, state.imported)
+        is_used = is_noted(inventory, state.inventories)
         return len(read_known_routes(state) & routes), is_imported, is_used
 
     return max(list_folders_named(name), key=score_folder)
