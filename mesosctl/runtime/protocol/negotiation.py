@@ -1,8 +1,8 @@
 """HTTP content negotiation for the Mesos APIs: chooses JSON, protobuf or RecordIO from a request's headers.
 
-Unacceptable headers raise `Refusal` with the status and text that Apache Mesos uses. The master's APIs and the executor
-API accept one message per request. The agent's operator API also accepts and returns RecordIO streams, for which two
-more headers give the encoding of the messages inside.
+Unacceptable headers raise `Refusal` with the HTTP status and text that Apache Mesos uses. The master's APIs and the
+executor API accept one message per request. The agent's operator API also accepts and returns RecordIO streams. For
+those, the headers `Message-Content-Type` and `Message-Accept` give the encoding of the messages inside.
 """
 
 from __future__ import annotations

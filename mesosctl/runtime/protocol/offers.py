@@ -2,7 +2,8 @@
 
 The master offers an agent's free resources to a framework (a scheduler), which accepts the offer with operations such
 as launching tasks. The classes mirror the messages of the same names in the protobuf package `mesos.v1`. The number in
-each `Annotated` is the protobuf field number; `wire.py` explains the notation.
+each `Annotated` is the protobuf field number (see `wire.py`). A field whose default is `written(...)` appears in JSON
+even when it has that default.
 """
 
 from __future__ import annotations

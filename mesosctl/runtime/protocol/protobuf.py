@@ -3,6 +3,9 @@
 Our messages are msgspec structs (see `wire.py`), and there are no `.proto` files. Instead, a proto2 descriptor is
 generated from the structs at run time, so each message is defined only once. Type names never appear in the encoding,
 so a top-level ("root") message and all messages inside it go into one flat descriptor, under made-up names.
+
+`fields` describes the fields of a struct. A `Field` has a `label` (required, optional, repeated or map), a `kind`
+(message, enum, or a scalar type such as int32), and for a message or an enum, its class as `type`.
 """
 
 from __future__ import annotations
@@ -86,7 +89,8 @@ def _fill_descriptor(
     for field in fields(message):
         field_proto = proto.field.add(name=field.name, number=field.number, label=_LABELS[field.label])
         if field.label == "map":
-            # A map is encoded as a repeated message with a key and a value. The code below sets the value's type.
+            # A map is encoded as a repeated message with a key and a value. `field_proto` is then switched to that
+            # value, so that the code below sets the value's type.
             entry = proto.nested_type.add(name=f"Entry{field.number}")
             entry.field.add(name="key", number=1, label=_FieldProto.LABEL_OPTIONAL, type=_FieldProto.TYPE_STRING)
             value = entry.field.add(name="value", number=2, label=_FieldProto.LABEL_OPTIONAL)
@@ -188,7 +192,8 @@ def _make_item_converter(field: Field) -> Callable[[Any], Any] | None:
         inner = field.type
 
         def read_inner(parsed: Any) -> WireMessage:
-            # The reader is looked up only now, because a message may contain itself, which would recurse forever.
+            # Look up the reader only now. A message may contain itself, so building the reader earlier would recurse
+            # forever.
             return _make_reader(inner)(parsed)
 
         return read_inner

@@ -1,8 +1,8 @@
 """The Mesos messages for resources and what belongs to them: reservations, disks, volumes, images and roles.
 
 The classes mirror the messages of the same names in the protobuf package `mesos.v1`, and only hold data. Arithmetic on
-resources is in `mesosctl.runtime.resources`. The number in each `Annotated` is the protobuf field number; `wire.py`
-explains the notation.
+resources is in `mesosctl.runtime.resources`. The number in each `Annotated` is the protobuf field number (see
+`wire.py`). A field whose default is `written(...)` appears in JSON even when it has that default.
 """
 
 from __future__ import annotations

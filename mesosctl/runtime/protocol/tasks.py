@@ -2,7 +2,8 @@
 
 A task is a unit of work that a framework starts on an agent, and an executor is the process that runs it there. The
 classes mirror the messages of the same names in the protobuf package `mesos.v1`. The number in each `Annotated` is the
-protobuf field number; `wire.py` explains the notation.
+protobuf field number (see `wire.py`). A field whose default is `written(...)` appears in JSON even when it has that
+default.
 """
 
 from __future__ import annotations
@@ -168,8 +169,8 @@ class ExecutorInfo(WireMessage):
 class TaskInfo(WireMessage):
     """A framework's description of a task to launch.
 
-    `limits` has the most that the task may use of each resource. Higher values, including infinity, are lowered to
-    `UNLIMITED`.
+    `limits` has the most that the task may use of each resource. A limit above `UNLIMITED`, such as infinity, is
+    lowered to `UNLIMITED`.
     """
 
     name: Annotated[str, 1]
