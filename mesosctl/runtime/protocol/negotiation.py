@@ -81,15 +81,15 @@ def accepts(header: str | None, media_type: MediaType) -> bool:
     """
     if header is None:
         return True
-    ranges: dict[str, float] = {}
+    quality_by_range: dict[str, float] = {}
     for item in header.split(","):
         name, *parameters = (part.strip().lower() for part in item.split(";"))
-        ranges.setdefault(name, _parse_quality(parameters))
+        quality_by_range.setdefault(name, _parse_quality(parameters))
 
     family = media_type.value.partition("/")[0]
     for candidate in (media_type.value, f"{family}/*", "*/*"):
-        if candidate in ranges:
-            return ranges[candidate] > 0
+        if candidate in quality_by_range:
+            return quality_by_range[candidate] > 0
     return False
 
 

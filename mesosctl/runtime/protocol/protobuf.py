@@ -113,9 +113,11 @@ def _fill_descriptor(
 def _list_reachable_messages(root: type[WireMessage]) -> list[type[WireMessage]]:
     """Return `root` and all message classes that its fields refer to, directly or indirectly."""
     reached = [root]
-    # The list grows during the loop. The dict removes duplicates and keeps their order.
+    # The list grows during the loop.
     for message in reached:
-        reached += {f.type: None for f in fields(message) if f.kind == "message" and f.type not in reached}
+        for field in fields(message):
+            if field.kind == "message" and field.type not in reached:
+                reached.append(field.type)
     return reached
 
 
@@ -128,7 +130,11 @@ def _has_map(message: type[WireMessage]) -> bool:
 @cache
 def _find_fields_with_maps(message: type[WireMessage]) -> dict[str, Field]:
     """Return the fields of `message` that are maps or contain one, by name."""
-    return {f.name: f for f in fields(message) if f.label == "map" or (f.kind == "message" and _has_map(f.type))}
+    return {
+        field.name: field
+        for field in fields(message)
+        if field.label == "map" or (field.kind == "message" and _has_map(field.type))
+    }
 
 
 def _convert_maps_to_entries(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]:
@@ -159,7 +165,7 @@ def _convert_maps_to_entries(message: type[WireMessage], values: dict[str, Any])
 @cache
 def _make_reader(message: type[WireMessage]) -> Callable[[Any], WireMessage]:
     """Return a function that converts a message parsed by the protobuf library into our struct."""
-    converters = {f.number: (f.name, _make_field_converter(f)) for f in fields(message)}
+    converters = {field.number: (field.name, _make_field_converter(field)) for field in fields(message)}
 
     def read(parsed: Any) -> WireMessage:
         values = {}
@@ -175,7 +181,9 @@ def _make_field_converter(field: Field) -> Callable[[Any], Any] | None:
     """Return a function that converts a parsed field's value to our representation, or None if none is needed."""
     convert_item = _make_item_converter(field)
     if field.label == "repeated":
-        return (lambda values: tuple(map(convert_item, values))) if convert_item else tuple
+        if convert_item is None:
+            return tuple
+        return lambda values: tuple(map(convert_item, values))
     if field.label == "map":
         return lambda entries: {
             _require_unicode(entry.key): convert_item(entry.value) if convert_item else entry.value for entry in entries

@@ -66,8 +66,11 @@ class RecordDecoder:
 
         Return `(start, None)` if the prefix has not arrived completely yet.
         """
-        newline = self._buffer.find(b"\n", start, start + _LENGTH_DIGITS + 1)
-        digits = bytes(self._buffer[start : newline if newline >= 0 else start + _LENGTH_DIGITS + 1])
+        # Look no further than the longest possible prefix with its newline.
+        search_end = start + _LENGTH_DIGITS + 1
+        newline = self._buffer.find(b"\n", start, search_end)
+        digits = bytes(self._buffer[start : newline if newline >= 0 else search_end])
+
         has_other_characters = bool(digits) and not digits.isdigit()
         is_empty_line = newline == start
         if has_other_characters or is_empty_line or len(digits) > _LENGTH_DIGITS:
