@@ -1,8 +1,9 @@
 """Builds acls.json, the access control lists (ACLs) of the Mesos masters and agents.
 
-ACLs that the inventory gives take precedence. Without them, a secured cluster with Apache Mesos gets generated ones.
-They approximate the kinds of accounts in the module `logins`: an agent's principal must not act as a framework, a
-framework's must not act as an agent, and neither may administer the cluster.
+ACLs that the inventory gives take precedence. Without them, a secured cluster (one with a `vault` of generated
+passwords) with Apache Mesos gets generated ACLs. These approximate the kinds of accounts in the module `logins`: an
+agent's principal must not act as a framework, a framework's must not act as an agent, and neither may administer the
+cluster.
 
 The format is described under "Authorization" in the documentation of Apache Mesos. The first rule that matches decides,
 and a rule whose object has the type NONE denies the action.
@@ -18,6 +19,8 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.vault import METRICS
 from mesosctl.tasks.mesos import logins
 
+# Each of these three tables has the actions of one kind of account, each with the ACL field that holds its objects.
+# Actions on containers are missing. Agents authorize those, and they do not know the restricted principals anyway.
 _OF_AGENTS = {"register_agents": "agents"}
 _OF_FRAMEWORKS = {
     "create_volumes": "roles",
@@ -47,10 +50,6 @@ _OF_ADMINISTRATORS = {
     "view_frameworks": "users",
     "view_tasks": "users",
 }
-"""Each of these three tables maps the actions of one kind of account to the ACL field that holds their objects.
-
-Actions on containers are missing. Agents authorize those, and they do not know the restricted principals anyway.
-"""
 _DENIED = {"agent": _OF_ADMINISTRATORS | _OF_FRAMEWORKS, "framework": _OF_ADMINISTRATORS | _OF_AGENTS}
 """The actions that are denied to each kind of account."""
 

@@ -1,7 +1,8 @@
 """Starts the Mesos agents, and describes them to commands such as `mesosctl status`, `doctor` and `reset`.
 
 Most of this module serves `status`. It builds the shell code that examines the agent on one host, parses the output
-into an `AgentState`, and derives problems from that. `COMPONENT`, at the end, is what the commands use.
+into an `AgentState`, and derives problems from that. In the shell code, `tell KEY VALUE` prints a value for the parser.
+`COMPONENT`, at the end, is what the commands use.
 """
 
 from __future__ import annotations
@@ -28,6 +29,8 @@ from mesosctl.tasks.status import Probe, RoleState
 from mesosctl.templates.filters import sh
 
 TITLE = "Agents"
+
+# The ids of problems that `status` and `doctor` report about agents.
 NOT_MOUNTED = "disk-not-mounted"
 TOO_SMALL = "agent-too-small"
 DOCKER_STOPPED = "docker-stopped"
@@ -67,9 +70,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _end_tasks(facts: Facts) -> list[Resource]:
-    """Return the resource that stops the agent's tasks when `reset` reverts it. It is never applied.
+    """Return the resource that stops the agent's tasks.
 
-    Tasks survive the agent's service, but a host that loses the role must not keep them.
+    `reset` uninstalls a host by running the `revert` of resources. This resource exists only for that, and is never
+    applied. Tasks survive a stop of the agent's service, but a host that loses the role must not keep them.
     """
     functions = service.task_functions(facts)
     return [
@@ -116,7 +120,10 @@ def _parse_status(answer: PrintedValues) -> AgentState:
 
 
 def suggest_starting_docker(hosts: Sequence[str]) -> str:
-    """Return the command that `status` and `doctor` recommend for agents whose Docker engine is not running."""
+    """Return the command that `status` and `doctor` recommend for agents whose Docker engine is not running.
+
+    It lists only the first few hosts.
+    """
     return f"mesosctl exec --limit {','.join(hosts[:SHOWN])} -- systemctl start docker"
 
 
@@ -131,6 +138,7 @@ def _find_problems(state: AgentState) -> Iterator[Problem]:
         fix = f"run `docker stop {names}` on that host"
         yield Problem(STRAY_CONTAINER, (), message, fix, title="a container of Mesos has no task")
 
+    # A resource is set aside if the machine has become too small for it. Any other such item is a volume.
     for item in state.set_aside:
         if item.kind == RESOURCE:
             fix = "enlarge the machine again, move its tasks with `mesosctl drain HOST`, or give its apps less"

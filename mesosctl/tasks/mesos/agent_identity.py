@@ -1,12 +1,15 @@
 """Decides whether a Mesos agent can keep its id and its tasks when its flags change.
 
-An agent stores its id and its tasks under `meta/slaves/latest` in its work_dir. The "bundled" agent of mesosctl's own
-runtime accepts any change of flags, although a new port requires that it has no tasks. Apache's agent is stricter, and
-so is any agent with the flag `reconfiguration_policy`. It exits at every start if its name, port, domain, attributes or
-resources have changed. The policy `additive` allows additions (see src/slave/compatibility.cpp in Apache Mesos).
+An agent stores its id and its tasks under `meta/slaves/latest` in its work_dir. mesosctl's own ("bundled") agent
+accepts any change of flags, although a new port requires that it has no tasks. Apache's agent is stricter, and so is
+any agent with the flag `reconfiguration_policy`. Such an agent exits at every start if its name, port, domain,
+attributes or resources have changed. The policy `additive` allows additions (see src/slave/compatibility.cpp in Apache
+Mesos).
 
 An agent that cannot accept its new flags must be "renewed": it forgets its id, and registers as a new agent.
 `safety_checks/agents.py` allows that only if nothing is lost.
+
+`Facts` are what the host has reported about itself. They include the agent's current configuration, as a `Configured`.
 """
 
 from __future__ import annotations
@@ -59,7 +62,10 @@ class Changes:
     more: list[FlagDifference] = field(default_factory=list)
     """Additions and increases, which `additive` allows."""
     unknown: list[FlagDifference] = field(default_factory=list)
-    """Differences that `additive` may or may not allow. One of the values is detected, so only the agent knows it."""
+    """Differences that `additive` may or may not allow.
+
+    The old or the new amount is not in the flags. The agent detects it, so only the agent can compare the two.
+    """
     other: list[FlagDifference] = field(default_factory=list)
     """Differences that no policy allows."""
 
@@ -74,7 +80,7 @@ class Fate(Enum):
     STAYS = auto()
     """It keeps its id and its tasks."""
     DRAINED = auto()
-    """It keeps its id and its volumes, but must be drained first, because running executors could not reconnect."""
+    """It keeps its id and its volumes, but its tasks must be moved away first, since they could not reconnect."""
     RENEWED = auto()
     """It becomes a new agent."""
     SEPARATED = auto()
@@ -110,8 +116,8 @@ def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapp
         return Reconfiguration(Fate.RENEWED, reason, former_name=former_name)
 
     takes_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY not in flags
-    # The agent already refuses to start, so its current flags are not those that it registered with. The change may be
-    # just what lets it start again.
+    # `rejected` means that the agent already refuses to start, so its current flags are not those that it registered
+    # with. The new flags may be just what lets it start again, so an agent with tasks or volumes is not renewed.
     if current.rejected:
         if takes_any_change or facts.mesos.tasks or holds_volumes(facts):
             return Reconfiguration(Fate.STAYS)
@@ -124,7 +130,7 @@ def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapp
 
 
 def _find_binding_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
-    """Return the agent's registered name if the masters will refuse its id under the new name, or else "".
+    """Return the agent's old name if the masters would refuse its id under the name in `flags`, or else "".
 
     The masters let an agent with its own credential change its name only if its address stays the same, and is not a
     loopback address.
@@ -152,6 +158,7 @@ def _find_change_that_breaks_executors(host: Host, old_flags: Mapping[str, str],
     if old_flags.get("port") != new_flags["port"]:
         return f"port: {old_flags.get('port')} -> {new_flags['port']}"
 
+    # With these TLS settings, executors check the agent's old host name against its new certificate.
     verifies_name = "LIBPROCESS_SSL_CA_FILE" in new_flags and "LIBPROCESS_SSL_VERIFY_IPADD" not in new_flags
     if verifies_name and old_flags.get("hostname") not in (new_flags["hostname"], *host.names_in_cluster):
         return f"the name in its certificate: {old_flags.get('hostname')} -> {new_flags['hostname']}"
@@ -258,8 +265,8 @@ def _compare_items(kind: Literal["attribute", "resource"], old_text: str, new_te
 def describe_excess(held: Sequence[str], amount: str) -> str:
     """Describe what tasks and reservations hold of a resource if the new `amount` would not cover it, or return "".
 
-    `held` has their amounts. For a scalar resource, the result is the sum of those. For ranges and sets, it lists the
-    items that are not in `amount`.
+    `held` has the amount of each task and reservation. For a scalar resource, the result is their sum. For ranges and
+    sets, it lists the held items that are not in `amount`.
     """
     numbers = [number for number in map(_parse_number, held) if number is not None]
     if numbers:

@@ -2,7 +2,7 @@
 
 This module knows where Clusterd's packages are for each OS, and how to recognize an installed Clusterd. It also has the
 agent flags and the cgroup that Clusterd needs in order to run. The other modules of `tasks/mesos` use it when they
-install and configure Mesos.
+install and configure Mesos. `Facts` are what a host has reported about itself.
 """
 
 from __future__ import annotations
@@ -69,9 +69,9 @@ def runs_on(cluster: Cluster, facts: Facts) -> bool:
 def get_cgroup_path(cluster: Cluster, host: Host) -> str:
     """Return the path of the cgroup that must exist before the agent starts, or "" for mesosctl's own agent.
 
-    Without it, Clusterd's agent aborts at its first task outside Docker. Any agent other than mesosctl's might be
-    Clusterd, and an empty cgroup harms none of them. The agent would create the cgroup itself only with the flag
-    `agent_subsystems`, but that would also move it out of the cgroup of its systemd unit.
+    Without that cgroup, Clusterd's agent aborts at its first task outside Docker. Any agent other than mesosctl's might
+    be Clusterd, and an empty cgroup harms none of them. The agent would create the cgroup itself only with the flag
+    `agent_subsystems`, but that flag would also move the agent out of the cgroup of its systemd unit.
     """
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return ""
@@ -82,7 +82,7 @@ def format_cgroup_controllers(cluster: Cluster, host: Host) -> str:
     """Return the text to write to `cgroup.subtree_control` of the agent's cgroup, such as `+cpu +memory`.
 
     It enables the controllers that the agent's isolators need. The agent itself enables them only in the cgroups below
-    that one.
+    the one from `get_cgroup_path`.
     """
     isolators = cluster.agent(host).flags.get("isolation", "").split(",")
     needed: list[str] = []

@@ -6,6 +6,9 @@ credentials and certificates. This covers the chapters "Env of Mesos" and "HA" o
 Master and agent treat the variable `MESOS_x` as the flag `--x` (docs/configuration.md of Apache Mesos). The module
 `flags` decides the values, and the templates in `templates/usr/local/etc/mesos` show what the files look like. Agents
 were called slaves up to Mesos 0.28, and the start scripts still read `slaves`, so files are written under both names.
+
+`Facts` are what a host has reported about itself. `cluster.vault` has the generated certificates and passwords of a
+secured cluster, and is None in any other.
 """
 
 from __future__ import annotations
@@ -104,17 +107,16 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _renew_agent_if_needed(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the command that makes an existing agent forget its id, if it could not start with its new flags
-    otherwise.
-    """
+    """Return the command that makes an existing agent forget its id, if that is needed for its new flags."""
     if not host.has(Role.AGENT) or not facts.mesos.agent:
         return []
     return agent_identity.build_renewal_resources(cluster, host, facts, flags.agent_flags(cluster, host, facts))
 
 
 def _build_file_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return a resource for each file of the configuration directory, which writes it or, if it is not needed, reverts
-    it.
+    """Return a resource for each file of the configuration directory.
+
+    A file that the host needs is written. Any other is reverted: removed, or restored to what it was before mesosctl.
     """
     needed = _render_needed_files(cluster, host, facts)
     directory, services = configuration_directory(cluster), list_services(host)
@@ -225,9 +227,7 @@ def _render_node_list(cluster: Cluster, role: Role) -> ConfigurationFile:
 
 @once_per_cluster
 def _render_browser_hosts(cluster: Cluster) -> ConfigurationFile:
-    """Return the file that lists every address at which a browser may open the web UI of a master, agent or
-    Marathon.
-    """
+    """Return the file that lists every address at which a browser may open one of the cluster's web UIs."""
     ports = {
         Role.MASTER: cluster.mesos.master.port,
         Role.AGENT: cluster.mesos.agent.port,

@@ -1,7 +1,8 @@
 """Declares the directories that Mesos masters and agents write to: `log_dir`, `work_dir` and an agent's data disks.
 
-The constants `*_ENTRIES` are shell patterns for what the services create in these directories (see
-`Directory.entries`). When mesosctl deletes a service's data, it deletes only what matches them.
+The constants `*_ENTRIES` are shell patterns for what the services create in these directories. When mesosctl deletes a
+service's data, it deletes only what matches them. `name/` is a directory with all its contents. `name/+marker` matches
+such a directory only if it contains `marker`, and `name/-` only if it is empty.
 """
 
 from __future__ import annotations
@@ -77,8 +78,8 @@ def _list_data_uses(cluster: Cluster, host: Host) -> list[_Use]:
 def _should_restrict_log_dir(cluster: Cluster, data_uses: list[_Use]) -> bool:
     """Return whether other users should be denied access to the log directory.
 
-    The logs contain the audit lines of all accounts, so the hardening setting `private_directories` restricts them.
-    That is not possible if the directory also contains something that tasks need.
+    The logs record what every account has done, so the hardening setting `private_directories` restricts access to
+    them. That is not possible if the directory also contains something that tasks need.
     """
     needed_by_tasks = [cluster.mesos.prefix, *(use.path for use in data_uses)]
     holds_only_logs = not any(PurePosixPath(path).is_relative_to(cluster.mesos.log_dir) for path in needed_by_tasks)

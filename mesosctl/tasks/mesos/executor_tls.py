@@ -26,7 +26,10 @@ CERTIFICATE, KEY, TRUSTED = "executor_certificate.pem", "executor_key.pem", "age
 """The names of the files. `TRUSTED` is the agent's CA file: the cluster's CAs plus the executors' certificate."""
 
 _IS_MADE = "[ -s {key} ] && openssl x509 -in {certificate} -noout {question} 2>/dev/null | grep -q 'does match'"
-"""A shell test of whether the key exists, and the certificate is valid for the host's address."""
+"""A shell test of whether the key exists, and the certificate is valid for the host's address.
+
+`{question}` is the option of openssl that checks the address.
+"""
 _MAKE = """\
 record {notes[0]} && record {notes[1]} && record {notes[2]} || exit
 names=$(openssl x509 -in certificate.pem -noout -text | sed -n '/Subject Alternative Name/{{n;p;}}' | tr , '\\n' |
@@ -38,10 +41,11 @@ chmod 644 {key}.new {certificate}.new && mv {key}.new {key} && mv {certificate}.
 """
 """Shell code that generates the key and the certificate.
 
-The certificate gets the same names as the host's own certificate, by which the masters know the agent.
+The certificate gets the same names as the host's own certificate.pem, by which the masters know the agent. `record`
+first adds the three files (`{notes}`) to the host's manifest, the list of what mesosctl has created.
 """
 _TRUSTS = '[ "$(cat ca.pem {certificate})" = "$(cat {trusted})" ]'
-"""A shell test of whether the agent's CA file is up to date. `_TRUST` writes that file."""
+"""A shell test of whether the agent's CA file is up to date. `_WRITE_CA_FILE` writes that file."""
 _TRUST = "cat ca.pem {certificate} >{trusted}.new && chmod 644 {trusted}.new && mv {trusted}.new {trusted}"
 
 

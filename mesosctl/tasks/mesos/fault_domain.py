@@ -27,10 +27,10 @@ def build_agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def build_master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
-    """Return the master's `domain` flag, or {} if it needs none.
+    """Return the master's `domain` flag, or {} if the master needs no domain.
 
-    It needs one if the masters have a region. Apache's masters also need one if any agent has a domain, because they
-    would refuse that agent otherwise.
+    A master needs a domain if the masters have a region. Apache's masters also need one if any agent has a domain,
+    because they would refuse that agent otherwise.
     """
     is_needed = not cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE) and _has_domains(cluster)
     region = _find_common_region(cluster, Role.MASTER)

@@ -4,6 +4,9 @@ The module `configuration` writes them into the environment files that the progr
 Mesos or the *bundled* runtime, which is mesosctl's own implementation of Mesos and Marathon. Both get the same files.
 So a flag that Apache Mesos does not know may be set only after `cluster.can(Capability.X)` has confirmed that the
 cluster's programs support it.
+
+`host.place` says how mesosctl has found a host's address, and is None if the inventory lists the host by that address.
+The module `patience` has long timeouts that keep tasks alive during outages.
 """
 
 from __future__ import annotations
@@ -103,6 +106,8 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
     if has_disks_or_domain and not cluster.can(Capability.RECONFIGURE_AGENTS):
         flags["reconfiguration_policy"] = "additive"
 
+    # An agent that has run without a fixed address must keep listening on all interfaces, because its running executors
+    # may know it by any of its addresses.
     listens_on_all = host.place and host.place.agent_listens_on_all
     flags |= _address_flag(host, "advertise_ip" if listens_on_all else "ip", agent.flags)
     flags |= _agent_flags_of_distribution(cluster) | clusterd.build_agent_flags(cluster)
@@ -145,6 +150,7 @@ def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
     """Return the agent flags that depend on which Mesos is installed. A flag that is not set has the value ""."""
     if isinstance(cluster.distribution, MesosTarball):
         return {"launcher_dir": f"{cluster.mesos.prefix}/libexec/mesos"}
+    # Only the bundled runtime has this capability, and it knows all the flags below.
     if not cluster.can(Capability.TASK_LIMITS):
         return {}
 
@@ -188,9 +194,7 @@ def _task_limit_flags(limits: TaskLimits) -> dict[str, str]:
 
 
 def _hardening_flags(hardening: Hardening) -> dict[str, str]:
-    """Return the bundled agent's flags for the inventory's section `hardening`. A flag that is not set has the value
-    "".
-    """
+    """Return the bundled agent's flags for the inventory's section `hardening`. Unset flags have the value ""."""
     return {
         "confined_users": f"{hardening.task_user},nobody" if hardening.no_new_privileges else "",
         "close_volumes": "true" if hardening.private_directories else "",

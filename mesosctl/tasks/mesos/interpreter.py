@@ -17,8 +17,9 @@ FIX = "mesosctl bootstrap installs the runtime for the current Python; tasks kee
 def build_python_check(releases: tuple[str, ...] = (CURRENT, MARATHON_RELEASE)) -> str:
     """Return shell commands that check the Python of each release directory in `releases`.
 
-    If an interpreter is missing or has the wrong version, they report `python_replaced` with its path. They use the
-    shell function `tell`, which the surrounding script defines.
+    By default, these are the links to the installed runtime and to a separately installed Marathon. If an interpreter
+    is missing or has the wrong version, the commands report `python_replaced` with its path. They use the shell
+    function `tell KEY VALUE`, which the surrounding script defines.
     """
     sites = " ".join(f"{release}/lib/mesosctl/lib/python3.*" for release in releases)
     return f"""\

@@ -2,7 +2,8 @@
 
 The module `package` joins them into scripts, and fills them in with `str.format`. `{source}` is the release's
 directory, `{prefix}` the directory that gets the links, `{items}` the glob patterns of the files to link, and
-`{folders}` the subdirectories of the prefix that hold links.
+`{folders}` the subdirectories of the prefix that hold links. `{others}` is optional code that extends the listing in
+`WANTED`.
 
 Two shell functions come from the script that mesosctl runs on the host: `parents` creates the missing directories above
 a path, and `ascend` removes them again once they are empty.
@@ -23,8 +24,9 @@ LINKED_LIBRARIES = """
 	for item in lib/*.so*; do
 		case $item in lib/libmesos*) ;; *) [ ! {prefix}/"$item" -ef "$item" ] || echo "$item" ;; esac
 	done"""
-"""An addition for `{others}` in `WANTED`. It also lists the libraries that `SUPPLY` has linked, so that they are
-kept.
+"""An addition for `{others}` in `WANTED`.
+
+It also lists the libraries that `SUPPLY` has linked, so that their links are kept.
 """
 
 PLACED = """\
@@ -43,8 +45,9 @@ placed | while read -r item; do rm {prefix}/"$item" && ascend - {prefix}/"$item"
 REFRESH = """\
 [ $? = 0 ] && ldconfig
 """
-"""Updates the linker's cache if the previous command succeeded. The linker finds libmesos.so only through that
-cache.
+"""Updates the linker's cache if the previous command succeeded.
+
+The linker finds libmesos.so only through that cache.
 """
 
 MISSING = """\
@@ -67,9 +70,10 @@ supply() {{
 }}
 while ldconfig && supply; do :; done
 """
-"""Links missing libraries from the release into the prefix. It repeats this, because each may need another one.
+"""Links missing libraries from the release into the prefix, until no more can be supplied.
 
-Only libraries that the system lacks are linked. Any other would replace the system's copy for all programs on the host.
+It repeats, because each library may need another. Only libraries that the system lacks are linked. Any other would
+replace the system's copy for all programs on the host.
 """
 
 PLACE = """\

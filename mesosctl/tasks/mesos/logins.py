@@ -1,14 +1,15 @@
-"""Builds the files of `--logins`, which list the accounts that masters, agents and Marathon accept in a secured
-cluster.
+"""Builds the files of `--logins`, which list the accounts that masters, agents and Marathon accept.
 
 A *login* is an account: a name, a kind that determines its rights (see docs/access.md), and password hashes. The files
 hold no passwords, and the programs read them again when they change. So adding or revoking a login restarts nothing.
 
-Only mesosctl's own (bundled) programs support these files. In a cluster with Apache Mesos, only Marathon gets one, so
-that an ingress does not need the password of Marathon's administrator.
+Only a secured cluster has these files, and only mesosctl's own programs support them. In a cluster with Apache Mesos,
+only Marathon gets a file, so that the ingress (the load balancer) does not need the password of Marathon's
+administrator.
 
 Logins come from three places: the users of `mesosctl user`, the inventory's `mesos.authentication.credentials`, and the
-cluster's vault (its store of secrets), from which the passwords of agents and other programs are derived.
+cluster's *vault*. The vault is the store of generated secrets, from which the passwords of agents and other programs
+are derived. `OPERATOR`, `AGENT`, `MARATHON` and `METRICS` are the names of accounts that mesosctl creates.
 """
 
 from __future__ import annotations
@@ -31,8 +32,9 @@ from mesosctl.tasks.common import agent_hostname, configuration_directory, runti
 FILES = {Role.MASTER: "master-logins.json", Role.AGENT: "agent-logins.json", Role.MARATHON: "marathon-logins.json"}
 """The name of each role's file in the configuration directory."""
 USERS = "users.json"
-"""The name of the host's copy of the user list. Only mesosctl reads it, to learn of changes made from other
-machines.
+"""The name of the host's copy of the user list.
+
+Only mesosctl reads it, to learn of changes that operators have made from other machines.
 """
 
 
@@ -210,8 +212,8 @@ def _make_marathon_logins(cluster: Cluster) -> Iterator[LoginEntry]:
 def _make_agent_logins(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:
     """Yield the admin logins of a host's agent.
 
-    The agent also accepts its own host's password for the `operator` account. So mesosctl can log in to an agent
-    without showing it the real operator password, which is valid everywhere.
+    For the `operator` account, the agent also accepts the password that was derived for its own host. So mesosctl can
+    log in to an agent without showing it the real operator password, which is valid everywhere.
     """
     host_hashes = _make_derived_login(cluster, agent_principal(host.name), "agent").hashes
     for name, secret in admins_of_agents(cluster).items():
@@ -249,7 +251,10 @@ def _make_derived_login(cluster: Cluster, name: str, kind: LoginKind, host: str 
 
 
 def _hash_credential(cluster: Cluster, principal: str, secret: Secret) -> tuple[str, ...]:
-    """Return the hashes of a credential's password. During a rotation, a generated one has two: the old and the new."""
+    """Return the hashes of a credential's password.
+
+    While a generated password is being rotated, there are two hashes: of the old and of the new password.
+    """
     assert cluster.vault
     if not is_generated(cluster, principal):
         return (_hash_with_fixed_salt(cluster.name, principal, secret.reveal(), False),)
@@ -261,8 +266,9 @@ def _hash_credential(cluster: Cluster, principal: str, secret: Secret) -> tuple[
 
 @functools.cache
 def _hash_with_fixed_salt(cluster: str, name: str, password: str, generated: bool) -> str:
-    """Hash a password with a salt made from the cluster's and the login's name, so that every run writes the same
-    file.
+    """Hash a password with a salt made from the cluster's and the login's name.
+
+    With a random salt, every run would write a different file.
     """
     salt = hashlib.sha256(f"mesosctl {cluster} {name}".encode()).digest()[:16]
     return hash_password(password, salt, generated=generated)

@@ -1,8 +1,9 @@
 """The Mesos masters as a component that mesosctl manages: their service, their status, and their removal.
 
 `COMPONENT`, at the end of the file, hands all this to the rest of mesosctl. Most of the module serves `mesosctl
-status`, in three steps. `ask` returns the shell commands that query the master on one host. `read` parses their output
-into a `MasterState`. `judge` combines the states of all masters into `Masters`.
+status`, in three steps. `build_status_script` returns the shell commands that query the master on one host.
+`parse_status` turns their output into a `MasterState`. `judge_masters` combines the states of all masters into a
+`MastersHealth`.
 """
 
 from __future__ import annotations
@@ -48,8 +49,9 @@ class MasterState:
     standing: str
     """`leader`, `follower`, or "" if it knows no leader."""
     agents: int = 0
-    """The number of agents that are registered and connected. Only the leading master knows this and the fields
-    below.
+    """The number of agents that are registered and connected.
+
+    Only the leading master knows this field and the fields below.
     """
     frameworks: int = 0
     tasks: int = 0
@@ -124,10 +126,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
-    """Return the shell commands that query a host's master and print its state for `read`.
+    """Return the shell commands that query a host's master and print its state for `parse_status`.
 
     A follower only reports which master it follows, because only the leader knows the agents, frameworks and tasks. The
-    shell functions `tell` and `metrics` are defined in inspection/status.sh.
+    surrounding script defines two shell functions: `tell KEY VALUE` prints a value, and `metrics PATTERN` prints the
+    matching metrics. The first pattern below selects the counts of slaves, frameworks and tasks.
     """
     unreadable = (
         pack_output(service.build_master_set_aside_query(cluster, host)) if cluster.can(Capability.SET_ASIDE) else ":"
@@ -148,7 +151,7 @@ fi
 
 
 def read(answer: PrintedValues) -> MasterState:
-    """Parse the output of the commands from `ask`."""
+    """Parse the output of the commands from `build_status_script`."""
     metrics, agents = answer.metrics(), unpack_agents(answer.first("slaves"))
     tasks = sum(metrics.get(f"master/tasks_{state}", 0) for state in ("staging", "starting", "running"))
 
@@ -196,6 +199,7 @@ def _list_subscribed_frameworks(metrics: Mapping[str, float]) -> tuple[str, ...]
     These metrics are named `master/frameworks/NAME/ID/subscribed`.
     """
     framework_metrics = {name: value for name, value in metrics.items() if name.startswith("master/frameworks/")}
+    # If no framework is active, the lack of such metrics is expected, and the result is empty.
     if not framework_metrics and metrics.get("master/frameworks_active") != 0:
         return None
     return tuple(sorted({unquote(name.split("/")[2]) for name, value in framework_metrics.items() if value}))
@@ -208,6 +212,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
         return None
 
     election = classify_members(Role.MASTER, statuses)
+    # A host's `standings` are the states that its services have reported, by role.
     leading = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
     leader = leading if isinstance(leading, MasterState) else MasterState(standing="")
 
@@ -233,6 +238,7 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     leftovers: list[Resource] = []
     for prefix in dict.fromkeys((*facts.mesos.prefixes, cluster.mesos.prefix)):
         cluster_with_prefix = replace(cluster, mesos=replace(cluster.mesos, prefix=prefix))
+        # For a host without roles, `configuration.resources` returns the removal of all files.
         leftovers += configuration.resources(cluster_with_prefix, replace(host, roles=frozenset()), facts)
         leftovers += [
             package.all_links(package.MESOS, prefix),
