@@ -69,10 +69,10 @@ def render_acls(cluster: Cluster) -> str:
 
     rules_by_action: dict[str, list[dict[str, Any]]] = {}
     for principal in authentication.credentials:
-        for action, objects in _DENIED.get(logins.choose_login_kind(cluster, principal), {}).items():
-            rules_by_action.setdefault(action, []).append(
-                {"principals": {"values": [principal]}, objects: {"type": "NONE"}}
-            )
+        kind = logins.choose_login_kind(cluster, principal)
+        for action, object_field in _DENIED.get(kind, {}).items():
+            denial = {"principals": {"values": [principal]}, object_field: {"type": "NONE"}}
+            rules_by_action.setdefault(action, []).append(denial)
     return json.dumps(rules_by_action, indent=2, sort_keys=True) + "\n" if rules_by_action else ""
 
 
@@ -83,7 +83,5 @@ def _add_metrics_rule(text: str) -> str:
     """
     rules_by_action = json.loads(text)
     rule = {"principals": {"values": [METRICS]}, "paths": {"values": ["/metrics/snapshot"]}}
-    return (
-        json.dumps({**rules_by_action, "get_endpoints": [rule, *rules_by_action.get("get_endpoints", ())]}, indent=2)
-        + "\n"
-    )
+    endpoint_rules = [rule, *rules_by_action.get("get_endpoints", ())]
+    return json.dumps({**rules_by_action, "get_endpoints": endpoint_rules}, indent=2) + "\n"

@@ -137,8 +137,10 @@ def _find_binding_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str])
     """
     current_flags = facts.mesos.agent.flags if facts.mesos.agent else {}
     known_name = facts.mesos.registered_as
-    if not logins.agents_have_own_credentials(cluster) or known_name.lower() in ("", flags["hostname"].lower()):
+    if not logins.agents_have_own_credentials(cluster):
         return ""
+    if known_name.lower() in ("", flags["hostname"].lower()):
+        return ""  # it has never registered, or keeps its name
 
     # An earlier run may have written new flags that the masters have not accepted. The current flags then do not show
     # the address that the masters know, but the registered name does if it is an IP address.
@@ -168,7 +170,8 @@ def _find_change_that_breaks_executors(host: Host, old_flags: Mapping[str, str],
 def _apply_policy(current: Configured, flags: Mapping[str, str]) -> Reconfiguration:
     """Decide the fate of an agent that follows Apache's rules, by its `reconfiguration_policy`."""
     changes = compare_flags(current.flags, flags)
-    old_role, new_role = current.flags.get("default_role", "*"), flags.get("default_role", "*")
+    old_role = current.flags.get("default_role", "*")
+    new_role = flags.get("default_role", "*")
     # Only Apache's agent uses the default role.
     if current.runtime == "apache" and old_role != new_role:
         changes.other.append(FlagDifference("flag", "default_role", old_role, new_role))
@@ -191,6 +194,7 @@ def build_renewal_resources(cluster: Cluster, host: Host, facts: Facts, flags: M
     meta = sh(f"{flags['work_dir']}/meta")
     forget = f"rm -f {meta}/slaves/latest"
     if fate is Fate.SEPARATED:
+        # The copied reservations are moved aside first.
         forget = f"{{ [ ! -e {meta}/resources ] || mv {meta}/resources {meta}/resources.copied.$$; }} && {forget}"
     return [
         Command(
@@ -209,7 +213,8 @@ def list_reserved_disks(facts: Facts) -> list[str]:
     if (agent := facts.mesos.agent) is None:
         return []
 
-    disks, paths = offered.disk_paths(agent.flags.get("resources", "")), facts.mesos.reserved_paths
+    disks = offered.disk_paths(agent.flags.get("resources", ""))
+    paths = facts.mesos.reserved_paths  # extracted from the agent's checkpoint of reservations and volumes
     if agent.runtime == "bundled":
         return [disk for disk in disks if disk in paths]
     # Apache's agent stores protobuf, so the extracted paths have extra bytes around them.
@@ -234,7 +239,8 @@ def compare_flags(old_flags: Mapping[str, str], new_flags: Mapping[str, str]) ->
     for name in ("hostname", "port", "domain"):
         old, new = (" ".join(flags.get(name, "").split()) for flags in (old_flags, new_flags))
         if old != new:
-            group = changes.more if name == "domain" and not old else changes.other
+            is_first_domain = name == "domain" and not old
+            group = changes.more if is_first_domain else changes.other
             group.append(FlagDifference("flag", name, old, new))
 
     _compare_items("attribute", old_flags.get("attributes", ""), new_flags.get("attributes", ""), changes)
@@ -248,14 +254,15 @@ def _compare_items(kind: Literal["attribute", "resource"], old_text: str, new_te
     is_resource = kind == "resource"
     for name in dict.fromkeys((*old_items, *new_items)):
         old, new = old_items.get(name, ""), new_items.get(name, "")
-        if old == new or (_parse_number(old) is not None and _parse_number(old) == _parse_number(new)):
+        is_same_number = _parse_number(old) is not None and _parse_number(old) == _parse_number(new)
+        if old == new or is_same_number:
             continue
 
         is_left_to_detection = is_resource and name in DETECTED and not (old and new)
+        has_only_grown = _ranges_lie_within(old, new) or (is_resource and _is_at_most(old, new))
         if is_left_to_detection:
             group = changes.unknown
-        elif not old or _ranges_lie_within(old, new) or (is_resource and _is_at_most(old, new)):
-            # The item is new, or its ranges, its amount or its set have only grown.
+        elif not old or has_only_grown:
             group = changes.more
         else:
             group = changes.other
@@ -282,9 +289,9 @@ def describe_excess(held: Sequence[str], amount: str) -> str:
 
 def _is_at_most(old: str, new: str) -> bool:
     """Return whether `old` is a number no larger than `new`, or a subset of the set `new`."""
-    first, second = _parse_number(old), _parse_number(new)
-    if first is not None and second is not None:
-        return first <= second
+    old_number, new_number = _parse_number(old), _parse_number(new)
+    if old_number is not None and new_number is not None:
+        return old_number <= new_number
     return bool(_parse_set(old)) and _parse_set(old) <= _parse_set(new)
 
 

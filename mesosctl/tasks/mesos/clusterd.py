@@ -45,7 +45,9 @@ def resolve_packages(source: MesosPackages, facts: Facts) -> MesosPackages:
     else:
         # Use the major release. $releasever would include the minor release on hosts that are pinned to one.
         name, path = "mesos", f"CentOS/{facts.os_version.partition('.')[0]}/$basearch/"
-    return MesosPackages(source.packages or (name,), source.mirror and f"{source.mirror}/{path}", source.gpg_key)
+
+    repository = source.mirror and f"{source.mirror}/{path}"  # stays unset without a mirror
+    return MesosPackages(source.packages or (name,), repository, source.gpg_key)
 
 
 def list_extra_libraries(facts: Facts) -> tuple[str, ...]:
@@ -115,10 +117,12 @@ def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Proble
     An apt source that does not exist would break every `apt-get update` on the host.
     """
     source = cluster.distribution
-    if not isinstance(source, Clusterd) or source.mirror != Clusterd().mirror or facts.package_manager != "apt":
+    uses_default_mirror = isinstance(source, Clusterd) and source.mirror == Clusterd().mirror
+    if not uses_default_mirror or facts.package_manager != "apt":
         return
 
-    if facts.os_version not in SYSTEMS.get(facts.os_id, ()) and not facts.mesos.present.get("mesos-master"):
+    is_installed = bool(facts.mesos.present.get("mesos-master"))
+    if facts.os_version not in SYSTEMS.get(facts.os_id, ()) and not is_installed:
         known = " and ".join(f"{name.title()} {', '.join(releases)}" for name, releases in SYSTEMS.items())
         yield Problem(
             "clusterd-system",

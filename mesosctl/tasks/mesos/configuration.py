@@ -119,7 +119,8 @@ def _build_file_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Re
     A file that the host needs is written. Any other is reverted: removed, or restored to what it was before mesosctl.
     """
     needed = _render_needed_files(cluster, host, facts)
-    directory, services = configuration_directory(cluster), list_services(host)
+    directory = configuration_directory(cluster)
+    services = list_services(host)
 
     desired: list[Resource] = []
     for name in dict.fromkeys([*FILES, *needed]):
@@ -166,8 +167,8 @@ def _render_needed_files(cluster: Cluster, host: Host, facts: Facts) -> dict[str
 
 
 def _render_master_env(master_flags: Mapping[str, str]) -> ConfigurationFile:
-    # The template has fixed places for the flags that the install guide uses. The other flags must keep their order
-    # around those, because any change to the file restarts the master.
+    # The template has fixed places for the flags that the install guide uses. The other flags stand before and after
+    # those, and must keep their order, because any change to the file restarts the master.
     general, from_zk_on = flags.split_at(master_flags, "zk")
     content = render(
         f"{TEMPLATES}/mesos-master-env.sh",
@@ -256,6 +257,7 @@ def _render_login_files(cluster: Cluster, host: Host) -> dict[str, str]:
         files["zk"] = zookeeper_url(cluster, cluster.mesos.zk_path, login=is_master or not cluster.vault)
 
     if (is_master or is_marathon) and flags.login_flags(cluster):
+        # The first credential is the one in use. The others are still valid while the password is being replaced.
         files["zk-logins"] = "".join(f"{login}\n" for login in zookeeper_logins(cluster)[1:])
 
     if is_marathon and (further_logins := list_extra_marathon_logins(cluster)):
@@ -271,8 +273,12 @@ def list_extra_marathon_logins(cluster: Cluster) -> tuple[str, ...]:
     of mesosctl's own runtime supports that.
     """
     user, _, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
-    if not cluster.vault or not cluster.can(Capability.TWO_PASSWORDS) or password != cluster.vault.passwords.get(user):
+    if not cluster.vault or not cluster.can(Capability.TWO_PASSWORDS):
         return ()
+    if password != cluster.vault.passwords.get(user):
+        return ()  # mesosctl has not generated this password, so it does not rotate it
+
+    # A generation is one set of the vault's passwords. The first is the one in use.
     return tuple(f"{user}:{generation.passwords[user]}" for generation in cluster.vault.generations[1:])
 
 

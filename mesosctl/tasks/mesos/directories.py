@@ -65,7 +65,9 @@ def _list_data_uses(cluster: Cluster, host: Host) -> list[_Use]:
         uses.append(_Use(cluster.mesos.master.work_dir, service, "mesos.master.work_dir", MASTER_ENTRIES))
 
     if host.has(Role.AGENT):
-        agent, service = cluster.agent(host), runtime_programs.AGENT.service
+        agent = cluster.agent(host)
+        service = runtime_programs.AGENT.service
+        # `host.origin` returns the path of the inventory key that gives this host a setting.
         uses.append(_Use(agent.work_dir, service, ".".join(host.origin("work_dir")), AGENT_ENTRIES))
 
         # A MOUNT disk is left alone: its root is a volume, with the mode and owner that the task needs.

@@ -22,8 +22,10 @@ from mesosctl.tasks.mesos.security import CIPHERS
 from mesosctl.templates.filters import sh
 
 FLAG = "executor_environment_variables"
-CERTIFICATE, KEY, TRUSTED = "executor_certificate.pem", "executor_key.pem", "agent_ca.pem"
-"""The names of the files. `TRUSTED` is the agent's CA file: the cluster's CAs plus the executors' certificate."""
+CERTIFICATE = "executor_certificate.pem"
+KEY = "executor_key.pem"
+TRUSTED = "agent_ca.pem"
+"""The name of the agent's CA file, which has the cluster's CAs plus the executors' certificate."""
 
 _IS_MADE = "[ -s {key} ] && openssl x509 -in {certificate} -noout {question} 2>/dev/null | grep -q 'does match'"
 """A shell test of whether the key exists, and the certificate is valid for the host's address.
@@ -104,16 +106,21 @@ def build_file_resources(cluster: Cluster, host: Host, directory: str) -> list[R
         "question": f"{check_option} {sh(host.address)}",
     }
 
-    is_made, make, trusts, trust = (text.format(**placeholders) for text in (_IS_MADE, _MAKE, _TRUSTS, _TRUST))
-    if not (cluster.mesos.tls and cluster.mesos.tls.ca):
-        trusts = trust = ":"
+    has_certificate = _IS_MADE.format(**placeholders)
+    create_certificate = _MAKE.format(**placeholders)
+    if cluster.mesos.tls and cluster.mesos.tls.ca:
+        has_ca_file = _TRUSTS.format(**placeholders)
+        write_ca_file = _TRUST.format(**placeholders)
+    else:
+        has_ca_file = write_ca_file = ":"
 
-    remove_files = "; ".join((f"rm -f {CERTIFICATE} {KEY} {TRUSTED}", *(f"forget - {note}" for note in manifest_lines)))
+    # `forget` removes a line from the manifest. `ascend` deletes the empty folders that mesosctl created above a file.
+    remove_files = "; ".join((f"rm -f {CERTIFICATE} {KEY} {TRUSTED}", *(f"forget - {line}" for line in manifest_lines)))
     return [
         FileCommand(
             name=f"certificate {directory}/{CERTIFICATE}",
-            check=f"cd {sh(directory)} && {is_made} && {trusts}",
-            apply=f"cd {sh(directory)} || exit\n{is_made} || {{\n{make}}}\n{trust}",
+            check=f"cd {sh(directory)} && {has_certificate} && {has_ca_file}",
+            apply=f"cd {sh(directory)} || exit\n{has_certificate} || {{\n{create_certificate}}}\n{write_ca_file}",
             revert=f"cd {sh(directory)} && {{ {remove_files}; }}; cd / && ascend - {sh(f'{directory}/{KEY}')}",
             notify=("mesos-agent",),
         )

@@ -32,7 +32,8 @@ def build_master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     A master needs a domain if the masters have a region. Apache's masters also need one if any agent has a domain,
     because they would refuse that agent otherwise.
     """
-    is_needed = not cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE) and _has_domains(cluster)
+    masters_accept_any_agent = cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE)
+    is_needed = not masters_accept_any_agent and _has_domains(cluster)
     region = _find_common_region(cluster, Role.MASTER)
     if not (region or is_needed):
         return {}

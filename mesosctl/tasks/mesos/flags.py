@@ -116,7 +116,8 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
     security_flags = _agent_security_flags(cluster, host)
     inventory_flags = dict(agent.flags)
     if executor_tls.FLAG in security_flags:
-        inventory_flags.pop(executor_tls.FLAG, None)  # our value already includes the inventory's
+        # The computed value already includes the variables from the inventory.
+        inventory_flags.pop(executor_tls.FLAG, None)
     return {**flags, **security_flags, **inventory_flags}
 
 

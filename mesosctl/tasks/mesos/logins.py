@@ -60,8 +60,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     These resources can be applied on their own, because they restart nothing.
     """
-    # Whether masters still accept the one credential that all agents shared in earlier releases. Unless the run decides
-    # this, each master keeps its current setting.
+    # In earlier releases, all agents shared one credential. `accepted` says whether masters should still accept it. If
+    # that is None, each master keeps its current setting.
     accepted = cluster.shared_login.accepted
     accepts_shared = facts.mesos.logins.accepts_shared if accepted is None else accepted
     users = _merge_with_host_users(cluster, facts.mesos.users) if are_used(cluster) else ()
@@ -69,12 +69,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     # Empty content means that the host must not have the file.
     contents = {_path(cluster, role): "" for role in FILES}
     for role in FILES.keys() & host.roles:
-        contents[_path(cluster, role)] = (
-            _format_login_file(cluster, host, role, accepts_shared, users) if flags(cluster, role) else ""
-        )
-    contents[f"{configuration_directory(cluster)}/{USERS}"] = (
-        format_users(users) if users and any(contents.values()) else ""
-    )
+        if flags(cluster, role):
+            contents[_path(cluster, role)] = _format_login_file(cluster, host, role, accepts_shared, users)
+
+    has_login_file = any(contents.values())
+    contents[f"{configuration_directory(cluster)}/{USERS}"] = format_users(users) if users and has_login_file else ""
 
     readers = {
         _path(cluster, program.role): (program.service,) for program in runtime_programs.ALL if program.role in FILES
@@ -95,20 +94,19 @@ def _merge_with_host_users(cluster: Cluster, host_users: Users) -> Users:
 
 def is_reserved(cluster: Cluster, name: str) -> bool:
     """Whether a name belongs to a credential of the inventory or of the cluster's programs."""
-    authentication, marathon_credentials = (
-        cluster.mesos.authentication,
-        cluster.marathon.flags.get("http_credentials", ""),
-    )
+    authentication = cluster.mesos.authentication
+    marathon_user = cluster.marathon.flags.get("http_credentials", "").partition(":")[0]
     reserved_names = {
         OPERATOR,
         AGENT,
         MARATHON,
         METRICS,
-        marathon_credentials.partition(":")[0],
+        marathon_user,
         *(authentication.credentials if authentication else ()),
     }
 
-    if name in reserved_names or name.startswith(agent_principal("")):
+    agent_prefix = agent_principal("")
+    if name in reserved_names or name.startswith(agent_prefix):
         return True
     return any(program.login.reserves(name) for program in runtime_programs.ALL if program.login)
 
@@ -123,7 +121,10 @@ def _make_user_logins(cluster: Cluster, users: Users) -> Iterator[LoginEntry]:
 
 def metrics_credential(cluster: Cluster) -> tuple[str, str] | None:
     """Return the name and password with which Prometheus reads metrics, or None if the programs have no such login."""
-    return (METRICS, cluster.vault.derive_passwords(METRICS)[0]) if cluster.vault and are_used(cluster) else None
+    if not (cluster.vault and are_used(cluster)):
+        return None
+    current_password = cluster.vault.derive_passwords(METRICS)[0]
+    return METRICS, current_password
 
 
 @once_per_cluster
@@ -140,8 +141,9 @@ def agents_have_own_credentials(cluster: Cluster) -> bool:
         return False
 
     acls = json.loads(authentication.acls or "{}")
-    overriding_flags = {*cluster.mesos.master.flags} & {"acls", "logins"}
-    return acls.get("permissive", True) is True and not acls.get("register_agents") and not overriding_flags
+    acls_admit_any_agent = acls.get("permissive", True) is True and not acls.get("register_agents")
+    has_overriding_flag = "acls" in cluster.mesos.master.flags or "logins" in cluster.mesos.master.flags
+    return acls_admit_any_agent and not has_overriding_flag
 
 
 def is_generated(cluster: Cluster, principal: str) -> bool:
@@ -154,7 +156,8 @@ def is_generated(cluster: Cluster, principal: str) -> bool:
 
 def choose_login_kind(cluster: Cluster, principal: str) -> LoginKind:
     """Return the kind of login, and thereby the rights, of a principal of `mesos.authentication.credentials`."""
-    authentication, admins = cluster.mesos.authentication, cluster.hardening.admin_credentials
+    authentication = cluster.mesos.authentication
+    admins = cluster.hardening.admin_credentials
     assert authentication
     if principal in (AGENT, MARATHON) and is_generated(cluster, principal):
         return "agent" if principal == AGENT else "framework"
@@ -197,8 +200,10 @@ def _make_common_logins(cluster: Cluster, users: Users) -> tuple[LoginEntry, ...
 @once_per_cluster
 def _format_server_logins(cluster: Cluster, role: Role, accepts_shared: bool, users: Users) -> str:
     """Return the content of the login file for masters or for Marathon. It is the same on all hosts of that role."""
-    own = _make_master_logins(cluster, accepts_shared) if role is Role.MASTER else _make_marathon_logins(cluster)
-    return format_logins((*_make_common_logins(cluster, users), *own))
+    role_logins = (
+        _make_master_logins(cluster, accepts_shared) if role is Role.MASTER else _make_marathon_logins(cluster)
+    )
+    return format_logins((*_make_common_logins(cluster, users), *role_logins))
 
 
 def _make_marathon_logins(cluster: Cluster) -> Iterator[LoginEntry]:
@@ -217,9 +222,10 @@ def _make_agent_logins(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:
     """
     host_hashes = _make_derived_login(cluster, agent_principal(host.name), "agent").hashes
     for name, secret in admins_of_agents(cluster).items():
-        yield LoginEntry(
-            name, "admin", hashes=(*_hash_credential(cluster, name, secret), *(host_hashes if name == OPERATOR else ()))
-        )
+        hashes = _hash_credential(cluster, name, secret)
+        if name == OPERATOR:
+            hashes = (*hashes, *host_hashes)
+        yield LoginEntry(name, "admin", hashes=hashes)
 
 
 def _make_master_logins(cluster: Cluster, accepts_shared: bool) -> Iterator[LoginEntry]:
@@ -237,15 +243,17 @@ def _make_master_logins(cluster: Cluster, accepts_shared: bool) -> Iterator[Logi
         elif accepts_shared:
             yield LoginEntry(AGENT, "agent", hashes=_hash_credential(cluster, AGENT, authentication.credentials[AGENT]))
 
-    for host in cluster.with_role(Role.AGENT) if agents_have_own_credentials(cluster) else ():
-        yield _make_derived_login(cluster, agent_principal(host.name), "agent", agent_hostname(cluster, host))
+    if agents_have_own_credentials(cluster):
+        for host in cluster.with_role(Role.AGENT):
+            yield _make_derived_login(cluster, agent_principal(host.name), "agent", agent_hostname(cluster, host))
 
 
 def _make_derived_login(cluster: Cluster, name: str, kind: LoginKind, host: str | None = None) -> LoginEntry:
     """Return a login whose password is derived from the cluster's vault."""
     assert cluster.vault
     hashes = tuple(
-        _hash_with_fixed_salt(cluster.name, name, password, True) for password in cluster.vault.derive_passwords(name)
+        _hash_with_fixed_salt(cluster.name, name, password, generated=True)
+        for password in cluster.vault.derive_passwords(name)
     )
     return LoginEntry(name, kind, host=host, hashes=hashes)
 
@@ -257,9 +265,9 @@ def _hash_credential(cluster: Cluster, principal: str, secret: Secret) -> tuple[
     """
     assert cluster.vault
     if not is_generated(cluster, principal):
-        return (_hash_with_fixed_salt(cluster.name, principal, secret.reveal(), False),)
+        return (_hash_with_fixed_salt(cluster.name, principal, secret.reveal(), generated=False),)
     return tuple(
-        _hash_with_fixed_salt(cluster.name, principal, generation.passwords[principal], True)
+        _hash_with_fixed_salt(cluster.name, principal, generation.passwords[principal], generated=True)
         for generation in cluster.vault.generations
     )
 

@@ -132,7 +132,7 @@ def ask(cluster: Cluster, host: Host) -> str:
     surrounding script defines two shell functions: `tell KEY VALUE` prints a value, and `metrics PATTERN` prints the
     matching metrics. The first pattern below selects the counts of slaves, frameworks and tasks.
     """
-    unreadable = (
+    set_aside_query = (
         pack_output(service.build_master_set_aside_query(cluster, host)) if cluster.can(Capability.SET_ASIDE) else ":"
     )
     return f"""\
@@ -143,7 +143,7 @@ if [ "$_standing" = leader ]; then
 	printf '%s\\n' "$_metrics" | metrics 'master/[sft][a-z]*_[a-z]*'
 	printf '%s\\n' "$_metrics" | metrics 'master/frameworks/[^/"]*/[^/"]*/subscribed'
 	tell slaves "$({pack_output(service.build_agents_query(cluster, host))})"
-	tell master_set_aside "$({unreadable})"
+	tell master_set_aside "$({set_aside_query})"
 elif [ -n "$_standing" ]; then
 	tell follows "$({service.build_leader_query(cluster, host)})"
 fi
@@ -152,17 +152,19 @@ fi
 
 def read(answer: PrintedValues) -> MasterState:
     """Parse the output of the commands from `build_status_script`."""
-    metrics, agents = answer.metrics(), unpack_agents(answer.first("slaves"))
+    metrics = answer.metrics()
     tasks = sum(metrics.get(f"master/tasks_{state}", 0) for state in ("staging", "starting", "running"))
+
+    agents = unpack_agents(answer.first("slaves"))
+    # The metric is a fallback for when the list of agents is missing.
+    connected_agents = sum(map(_is_connected, agents)) or int(metrics.get("master/slaves_active", 0))
 
     deactivated = [agent for agent in agents if agent.get("deactivated")]
     drains = {str(agent.get("hostname")): agent.get("drain_info") or {} for agent in deactivated}
 
     return MasterState(
         standing=answer.first("standing"),
-        # The metric is a fallback for when the list of agents is missing.
-        agents=sum(agent.get("active", True) or agent.get("deactivated", False) for agent in agents)
-        or int(metrics.get("master/slaves_active", 0)),
+        agents=connected_agents,
         frameworks=int(metrics.get("master/frameworks_active", 0)),
         tasks=int(tasks),
         drained=tuple(name for name in sorted(drains) if drains[name].get("state") == "DRAINED"),
@@ -176,11 +178,14 @@ def read(answer: PrintedValues) -> MasterState:
     )
 
 
+def _is_connected(agent: Mapping[str, Any]) -> bool:
+    # The master also reports a drained (deactivated) agent as inactive, so `active` alone does not tell.
+    return bool(agent.get("active", True) or agent.get("deactivated", False))
+
+
 def _is_cut_off(agent: Mapping[str, Any]) -> bool:
     """Return whether an agent has resources in use but no connection to the master."""
-    # The master also reports a drained (deactivated) agent as inactive, so `active` alone does not tell.
-    is_connected = agent.get("active", True) or agent.get("deactivated", False)
-    return not is_connected and any((agent.get("used_resources") or {}).values())
+    return not _is_connected(agent) and any((agent.get("used_resources") or {}).values())
 
 
 def _describe_repair(item: SetAside) -> str:
@@ -213,8 +218,8 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
 
     election = classify_members(Role.MASTER, statuses)
     # A host's `standings` are the states that its services have reported, by role.
-    leading = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
-    leader = leading if isinstance(leading, MasterState) else MasterState(standing="")
+    leader_report = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
+    leader = leader_report if isinstance(leader_report, MasterState) else MasterState(standing="")
 
     return Masters(
         leaders=election.leaders,
