@@ -1,8 +1,8 @@
 """Enforces size limits on the lists and strings in the calls that frameworks and operators send to the master.
 
 `LIMITED_FIELDS` lists the fields that have a limit of their own. Every other list or string has the general limit for
-its type, so a new field cannot be forgotten. Fields of bytes are limited only by the size of a request.
-docs/reference/limits.md is generated from the table.
+its type (`LIST_LENGTH` or `TEXT_LENGTH`), so a new field cannot be forgotten. Fields of bytes are limited only by the
+size of a request. docs/reference/limits.md is generated from the table.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ LIMITED_FIELDS: dict[InputLimit, str] = {
 The unit of a limit says whether it restricts the number of entries in a list or the length of each string.
 """
 _SUMMED = (TASKS, OFFER_CONSTRAINTS)
-"""The limits that apply to the total of all their lists in one call, instead of to each list."""
+"""The limits that count the entries of all their lists in one call together. Other limits apply to each list."""
 
 
 class _FieldLimits(NamedTuple):
@@ -90,8 +90,9 @@ class _CallCheck:
                 self._check_value(item, field)
 
     def _count_entries(self, limit: InputLimit, entries: int) -> int:
-        """Return the number to compare with `limit`: `entries`, or the call's running total for a limit in
-        `_SUMMED`.
+        """Return the number to compare with `limit`.
+
+        That is `entries`, or for a limit in `_LIMITS_PER_CALL` the call's running total including `entries`.
         """
         if limit not in _SUMMED:
             return entries

@@ -18,14 +18,17 @@ from mesosctl.runtime.resources import ResourcesError, check_role
 
 _INVALID = re.compile(r"[/\\\x00-\x1f\x7f]")
 """Matches the characters that an id must not contain: slashes, backslashes and control characters."""
-# In bytes. This is the longest file name that Linux allows.
+# This is the longest file name that Linux allows.
 _LONGEST_ID = 255
-# In seconds. Mesos stores a duration as a signed 64-bit number of nanoseconds.
+# Mesos stores a duration as a signed 64-bit number of nanoseconds.
 _LONGEST_DURATION = 2**63 / 1e9
 
 
 def validate_framework(info: FrameworkInfo, suppressed: Iterable[str], options: MasterOptions) -> str | None:
-    """Return what is wrong with a FrameworkInfo, or with the roles for which it suppresses offers, or None."""
+    """Return what is wrong with a FrameworkInfo or with `suppressed`, or None.
+
+    `suppressed` are the roles for which the framework wants no offers.
+    """
     if problem := _validate_roles(info):
         return problem
     if unknown := sorted(role for role in get_framework_roles(info) if not options.admits_role(role)):
@@ -115,4 +118,5 @@ def _validate_role(role: str) -> str | None:
 
 
 def _format_value(value: object) -> str:
+    """Format a value for a message as Mesos does, with `true` and `false` in lower case."""
     return str(value).lower() if isinstance(value, bool) else str(value)

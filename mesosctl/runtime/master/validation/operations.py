@@ -194,7 +194,8 @@ def _validate_grow(grow: Offer.Operation.GrowVolume) -> Problem:
     if grow.volume.shared:
         return "Growing a shared persistent volume is not supported"
 
-    # The two merge into a single entry only if they are the same kind of disk, with the same reservation.
+    # The volume's disk and the addition merge into a single item only if they are the same kind of disk, with the same
+    # reservation.
     grown_disk = Resources.from_messages([grow.volume]).without_volumes() + Resources.from_messages([grow.addition])
     if len(grown_disk.items()) != 1:
         return "Incompatible resources in the 'GrowVolume.volume' and 'GrowVolume.addition' fields"

@@ -1,8 +1,10 @@
 """Checks whether a framework or an operator is authorized for an operation on reservations or persistent volumes.
 
 The master's access control lists (ACLs) allow a principal, which is an authenticated user, to perform actions such as
-`reserve_resources`. A `Permit` answers such questions for one principal. This module works out which actions an
-operation needs. It also keeps callers from creating reservations and volumes in another principal's name.
+`reserve_resources`. A `Permit` tells whether the ACLs allow an action for one principal. This module works out which
+actions an operation needs. It also keeps callers from creating reservations and volumes in another principal's name.
+
+A `Resource` has either a list of `reservations` or, in Mesos' older format, a `role` and one `reservation`.
 """
 
 from __future__ import annotations
@@ -62,7 +64,7 @@ def collect_reserved_roles(resources: Iterable[Resource]) -> set[str]:
 
 
 def validate_permission(operation: Offer.Operation, permit: Permit) -> str | None:
-    """Return an error message if the ACLs do not allow a framework this operation, or None if they do."""
+    """Return an error message if the ACLs forbid this operation for the caller of `permit`, and otherwise None."""
     for action, value in list_required_permissions(operation):
         if not permit.allows(action, value):
             return f"Not authorized to {_ACTION_PHRASES[action]} as '{permit.principal or 'ANY'}'"

@@ -23,9 +23,9 @@ from mesosctl.runtime.task_fields import Place, describe_unsupported_field, plac
 _LEAST_CPUS = 0.01
 _LEAST_MEM_MB = 32.0
 _LONGEST_VARIABLE_BYTES = 128 * 1024 - 2
-"""The most bytes in the name and value of an environment variable together.
+"""The limit on the name and the value of an environment variable together.
 
-Linux does not start a program that has a longer variable (MAX_ARG_STRLEN).
+Linux does not start a program that has a longer variable (MAX_ARG_STRLEN, less the `=` and the final NUL).
 """
 
 Problem = str | None
@@ -60,7 +60,8 @@ def validate_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, 
     linux = task.container.linux_info if task.container else None
     if linux and not linux.share_cgroups:
         return "Only tasks in a task group may have 'share_cgroups' set to 'false'"
-    # A custom executor decides for itself which fields of a task it supports.
+    # A custom executor decides for itself which fields of a task it supports. Otherwise that depends on the task's
+    # "place": whether it runs on the host or in Docker.
     return None if executor else describe_unsupported_field(task, place_of(task.container), "TaskInfo")
 
 
@@ -264,7 +265,8 @@ def _supports_limits(agent: RegisteredAgent) -> bool:
 def _validate_agent_supports_secrets(task: TaskInfo, agent: RegisteredAgent) -> Problem:
     """Reject a task with secret environment variables if the agent is too old to pass them on.
 
-    Such an agent would start the task without them. It is recognized by its lack of the capability for resource limits.
+    Such an agent would start the task without the variables. No capability announces support for secrets, so an old
+    agent is recognized by lacking the capability for resource limits.
     """
     if _supports_limits(agent):
         return None

@@ -42,7 +42,8 @@ def make_framework_summary(framework: Framework) -> Json:
 def make_framework_view(framework: Framework, listed: Listed = map_at_once) -> Json:
     """Return a framework's entry in `/state`: its summary, plus its settings, tasks, offers and executors.
 
-    `listed` builds the long lists. The default builds them immediately; `Later` defers that until they are encoded.
+    `listed(function, items)` builds each long list. The default does so immediately. A caller can pass the class
+    `Later` of `http/pieces.py` instead, which builds each list only while the response is encoded.
     """
     info = framework.info
     view = make_framework_summary(framework)

@@ -2,6 +2,7 @@
 
 The metrics have the same names as in Apache Mesos (see docs/monitoring.md), because dashboards and alerts rely on them.
 `collect_metrics` is the entry point. Most of the other functions yield one group of metrics as (name, value) pairs.
+Resources are "held" if frameworks use them or are currently offered them.
 """
 
 from __future__ import annotations
@@ -81,7 +82,7 @@ _KNOWN_COUNTERS = (
 )
 """The counters that are reported from the start, with a value of zero.
 
-Those for things that this runtime does not have, such as event queues, always stay zero.
+Counters for things that this master does not have, such as event queues, always stay zero.
 """
 _MESSAGES = {
     Call.Type.ACKNOWLEDGE: "status_update_acknowledgement",
@@ -97,9 +98,7 @@ _MESSAGES = {
     Call.Type.SUPPRESS: "suppress_offers",
     Call.Type.TEARDOWN: "unregister_framework",
 }
-"""The name under which Mesos counts each type of call. It is the name of the equivalent message in the older
-protocol.
-"""
+"""The name under which Mesos counts each type of call. It comes from the equivalent message of the older protocol."""
 _MESSAGE_SUMS = {
     "executor_to_framework": ("valid_executor_to_framework_messages", "invalid_executor_to_framework_messages"),
     "register_slave": ("slave_registrations",),
@@ -114,7 +113,8 @@ _ACTIVE_STATES = tuple(state for state in TaskState if state not in TERMINAL and
 async def collect_metrics(state: State) -> dict[str, float]:
     """Return the values of all the master's metrics by name.
 
-    Tasks and resources are added up in small steps, so that a large cluster's metrics do not delay other requests.
+    The work is done in small steps ("turns"), between which other requests are served. So the metrics of a large
+    cluster do not delay those requests.
     """
     frameworks = tuple(state.frameworks.values())
     active = {framework.id: Counter[TaskState]() for framework in frameworks}
@@ -239,7 +239,8 @@ def _collect_resource_metrics(total: Resources, used: Resources, held: Resources
 def _collect_role_metrics(state: State, total: Resources, held: Resources) -> Iterator[tuple[str, float]]:
     """Yield each role's dominant share, and each quota together with how much of it is offered or in use.
 
-    The dominant share is the largest fraction of any of the cluster's resources that a role and its subroles hold.
+    For each resource, a role and its subroles hold some fraction of the cluster's total. The largest of these fractions
+    is the role's dominant share.
     """
     amounts, by_role = total.quantities(), held.allocations()
     for role in dict.fromkeys(role for framework in state.frameworks.values() for role in framework.roles):
@@ -282,6 +283,7 @@ def _collect_framework_metrics(framework: Framework, active: Counter[TaskState])
     `active` has the number of the framework's current and unreachable tasks in each state.
     """
     prefix = f"master/frameworks/{quote(framework.info.name, safe='')}/{framework.id}"
+    # The keys are pairs such as ("calls", type), ("offers", outcome) or ("terminal", task state).
     counters = framework.counters
     metrics: dict[str, float] = {f"{prefix}/subscribed": float(framework.connected)}
 

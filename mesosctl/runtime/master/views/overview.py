@@ -40,7 +40,8 @@ def make_state_view(state: State, version: Json, flags: Mapping[str, str] | None
     """Return the response of `/state`: the master itself, its agents, and its frameworks with their tasks.
 
     `version` is the response of `/version`. `flags` has the master's flags, or is None if the caller may not see them.
-    `listed` builds the long lists: immediately by default, or only when they are encoded if it is `Later`.
+    `listed(function, items)` builds each long list. The default does so immediately. `Later` builds each list only
+    while the response is encoded.
     """
     info = state.options.info
     view = version | {
@@ -112,9 +113,7 @@ class _TaskTally:
     def __init__(self) -> None:
         self.states = dict.fromkeys(TaskState, 0)
         self.others: dict[str, None] = {}
-        """An ordered set of ids: the frameworks with tasks on this agent, or the agents with tasks of this
-        framework.
-        """
+        """An ordered set of ids: for an agent the frameworks of its tasks, and for a framework their agents."""
 
     def to_json(self) -> Json:
         return {state.value: self.states[state] for state in _COUNTED}

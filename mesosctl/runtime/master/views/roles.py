@@ -52,8 +52,9 @@ def list_known_roles(state: State) -> list[RoleView]:
 
 
 async def sum_in_batches(parts: Iterable[Resources]) -> Resources:
-    """Return the sum of `parts`, letting other asyncio tasks run in between. `parts` is copied before the first
-    pause.
+    """Return the sum of `parts`, letting other asyncio tasks run in between.
+
+    `parts` is copied first, so it may change while the sum is computed.
     """
     return Resources.total(await map_in_turns(Resources.total, batches(tuple(parts), _BATCH_SIZE)))
 

@@ -70,7 +70,8 @@ async def select_tasks(
     def filter_and_sort(tasks: Iterable[MasterTask]) -> list[MasterTask]:
         return sorted(filter(is_requested, tasks), key=_get_first_status_time, reverse=not ascending)
 
-    # Sort in batches and merge them, because one sort of all tasks would delay other requests.
+    # Sort in batches and merge them, because one sort of all tasks would delay other requests. `run_in_turn` and
+    # `map_in_turns` let those requests be served between the steps.
     all_tasks = await run_in_turn(lambda: tuple(tasks))
     sorted_batches = await map_in_turns(filter_and_sort, batches(all_tasks, _BATCH_SIZE))
     ordered = merge(*sorted_batches, key=_get_first_status_time, reverse=not ascending)

@@ -28,9 +28,10 @@ _ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 def filter_state(state: State, permit: Permit) -> State:
     """Return a copy of the state with only what the caller may see, or the state itself if no ACL restricts viewing.
 
-    The copy is shallow and does not follow all later changes, so read it immediately.
+    The copy is shallow, so some later changes of the state show in it and others do not. Read it immediately.
     """
     acls = permit.acls
+    # Permissive ACLs allow every action for which they have no rules.
     everything_visible = acls is None or (acls.permissive and not any(action in acls.rules for action in _ACTIONS))
     if everything_visible:
         return state
@@ -50,7 +51,9 @@ def filter_state(state: State, permit: Permit) -> State:
 
 
 def may_see_change(state: State, permit: Permit, change: Change) -> bool:
-    """Return whether a caller may receive the event for a change. Only those of tasks and frameworks are restricted."""
+    """Return whether a caller may receive the event for a change. Only events of tasks and frameworks are
+    restricted.
+    """
     match change:
         case TaskAdded(task) | TaskUpdated(task, _):
             framework = state.frameworks.get(task.framework_id) or state.completed.get(task.framework_id)
