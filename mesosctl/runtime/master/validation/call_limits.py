@@ -85,7 +85,7 @@ class _CallCheck:
             self.check_message(value)
         elif isinstance(value, tuple | dict):
             self._require_within_limit(field.entries, self._count_entries(field.entries, len(value)), field)
-            items = (*value, *value.values()) if isinstance(value, dict) else value
+            items = (*value, *value.values()) if isinstance(value, dict) else value  # a map's keys are checked too
             for item in items:
                 self._check_value(item, field)
 
@@ -110,9 +110,7 @@ def _look_up_field_limits(message: type[msgspec.Struct]) -> tuple[_FieldLimits, 
     fields = []
     for name in (f"{message.__qualname__}.{field}" for field in message.__struct_fields__):
         limits_by_unit = {limit.unit: limit for limit, names in LIMITED_FIELDS.items() if name in names.split()}
-        entries, text = (
-            limits_by_unit.get(LimitUnit.ITEMS, LIST_LENGTH),
-            limits_by_unit.get(LimitUnit.CHARACTERS, TEXT_LENGTH),
-        )
+        entries = limits_by_unit.get(LimitUnit.ITEMS, LIST_LENGTH)
+        text = limits_by_unit.get(LimitUnit.CHARACTERS, TEXT_LENGTH)
         fields.append(_FieldLimits(name, entries, text))
     return tuple(fields)

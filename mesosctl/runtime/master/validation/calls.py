@@ -21,7 +21,7 @@ def validate_call(call: Call) -> str | None:
     if call.type is None or call.type is Call.Type.UNKNOWN:
         return "Expecting 'type' to be present"
 
-    field = call.type.value.lower()
+    payload_field = call.type.value.lower()
     # A new framework has no id yet, so SUBSCRIBE is the only call that may come without one.
     if call.type is Call.Type.SUBSCRIBE:
         if call.subscribe is None:
@@ -32,8 +32,8 @@ def validate_call(call: Call) -> str | None:
 
     if call.framework_id is None:
         return "Expecting 'framework_id' to be present"
-    if call.type not in _WITHOUT_FIELD and getattr(call, field) is None:
-        return f"Expecting '{field}' to be present"
+    if call.type not in _WITHOUT_FIELD and getattr(call, payload_field) is None:
+        return f"Expecting '{payload_field}' to be present"
 
     if call.acknowledge and call.type is Call.Type.ACKNOWLEDGE and len(call.acknowledge.uuid) != _UUID_BYTES:
         return "Not a valid UUID"

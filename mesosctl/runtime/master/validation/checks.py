@@ -33,7 +33,7 @@ def validate_health_check(check: HealthCheck) -> Problem:
     return (
         _validate_type_field(check, f"{check.type} health check")
         or _validate_command_value(check.command, "Command health check")
-        or (f"Unsupported HTTP health check scheme: '{scheme}'" if scheme not in (None, "http", "https") else None)
+        or _validate_http_scheme(scheme)
         or _validate_http_path(check.http.path if check.http else None, "HTTP health check")
         or _validate_durations(check, "delay", "grace_period", "interval", "timeout")
     )
@@ -48,7 +48,14 @@ def _validate_type_field(check: CheckInfo | HealthCheck, label: str) -> Problem:
 def _validate_command_value(command: CommandInfo | None, label: str) -> Problem:
     if command is None or command.value is not None:
         return None
-    return f"{label} must contain {'shell command' if command.shell else 'executable path'!r}"
+    required = "shell command" if command.shell else "executable path"
+    return f"{label} must contain {required!r}"
+
+
+def _validate_http_scheme(scheme: str | None) -> Problem:
+    if scheme in (None, "http", "https"):
+        return None
+    return f"Unsupported HTTP health check scheme: '{scheme}'"
 
 
 def _validate_http_path(path: str | None, label: str) -> Problem:

@@ -71,7 +71,8 @@ def validate_framework_update(old: FrameworkInfo, new: FrameworkInfo) -> str | N
     if problem := validate_same_principal(old, new):
         return problem
     for name in ("user", "checkpoint"):
-        before, after = (_format_value(getattr(info, name)) for info in (old, new))
+        before = _format_value(getattr(old, name))
+        after = _format_value(getattr(new, name))
         if before != after:
             return f"Updating 'FrameworkInfo.{name}' is unsupported; attempted to update from '{before}' to '{after}'"
     return None

@@ -109,7 +109,9 @@ def _validate_reserve(reserve: Offer.Operation.Reserve, framework: Framework | N
                 )
             continue
 
-        (role,), (allocated_role,) = resource.reservations(), resource.allocations()
+        # `resource` comes from a single message, so it is reserved for one role and allocated to one role.
+        (role,) = resource.reservations()
+        (allocated_role,) = resource.allocations()
         if allocated_role != role:
             return (
                 f"A reserve operation was attempted for a resource with role '{role}',"
@@ -145,15 +147,17 @@ def _validate_create(create: Offer.Operation.Create, framework: Framework | None
     if problem := _validate_volumes(create.volumes):
         return problem
 
+    # `checkpointed` has the agent's existing volumes and dynamic reservations.
     taken_keys = {_get_volume_key(resource) for resource in agent.checkpointed}
     for volume in create.volumes:
-        if (key := _get_volume_key(volume)) in taken_keys:
-            return f"Persistence ID '{key[1]}' is not unique"
-        taken_keys.add(key)
+        role, persistence_id = _get_volume_key(volume)
+        if (role, persistence_id) in taken_keys:
+            return f"Persistence ID '{persistence_id}' is not unique"
+        taken_keys.add((role, persistence_id))
 
         # The id and the role become directory names. Their length is checked only on creation, so that a volume that an
         # earlier release has accepted can still be destroyed.
-        for name in (key[1], key[0]):
+        for name in (persistence_id, role):
             if len(name.encode()) > _LONGEST_FILE_NAME:
                 return f"'{name[:32]}...' names a directory, so it may have at most {_LONGEST_FILE_NAME} bytes"
 
@@ -212,7 +216,7 @@ def _validate_shrink(shrink: Offer.Operation.ShrinkVolume) -> Problem:
     except ResourcesError as error:
         return f"Invalid resource in the 'ShrinkVolume.volume' field: {error}"
 
-    if not abs(shrink.subtract.value) < LARGEST:
+    if not abs(shrink.subtract.value) < LARGEST:  # written this way to reject NaN too
         return "Invalid value of 'ShrinkVolume.subtract'"
     if to_thousandths(shrink.subtract.value) <= 0:
         return "Value of 'ShrinkVolume.subtract' must be greater than zero"
@@ -250,11 +254,9 @@ def _validate_volumes(volumes: Iterable[Resource]) -> Problem:
 
 
 def _validate_dynamically_reserved(resource: Resources) -> Problem:
-    return (
-        None
-        if all(kind.dynamic for kind, _ in resource.items())
-        else f"Resource {resource} is not dynamically reserved"
-    )
+    if all(kind.dynamic for kind, _ in resource.items()):
+        return None
+    return f"Resource {resource} is not dynamically reserved"
 
 
 def _parse_separately(resources: Iterable[Resource]) -> list[Resources]:
@@ -265,4 +267,5 @@ def _parse_separately(resources: Iterable[Resource]) -> list[Resources]:
 def _get_volume_key(resource: Resource) -> tuple[str, str]:
     """Return the role and the persistence id of a volume. This pair is unique on an agent."""
     role = next(iter(Resources.from_messages([resource]).reservations()), "*")
-    return role, resource.disk.persistence.id if resource.disk and resource.disk.persistence else ""
+    persistence_id = resource.disk.persistence.id if resource.disk and resource.disk.persistence else ""
+    return role, persistence_id

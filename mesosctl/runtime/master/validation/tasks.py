@@ -39,7 +39,8 @@ def validate_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, 
     """
     if problem := _validate_common_fields(task, framework, agent):
         return problem
-    if (task.executor is None) == (task.command is None):
+    has_both_or_neither = (task.executor is None) == (task.command is None)
+    if has_both_or_neither:
         return "Task should have at least one (but not both) of CommandInfo or ExecutorInfo present"
 
     total = resources_of(task.resources)
@@ -99,9 +100,8 @@ def validate_task_group(
 
     if problem := _validate_minimum_resources(executor):
         return problem
-    total = sum(
-        (resources_of(task.resources) for task in tasks), compute_executor_resources(executor, framework, agent)
-    )
+    executor_resources = compute_executor_resources(executor, framework, agent)
+    total = sum((resources_of(task.resources) for task in tasks), executor_resources)
     if not offered.contains(total):
         return f"Total resources {total} required by task group and its executor are more than available {offered}"
     return None
@@ -186,7 +186,9 @@ def _validate_resources(resources: tuple[Resource, ...], owner: str, lowercase_o
         )
 
     revocable = {resource.name for resource in resources if resource.revocable is not None}
-    for name in sorted(revocable & {resource.name for resource in resources if resource.revocable is None}):
+    non_revocable = {resource.name for resource in resources if resource.revocable is None}
+    if mixed := revocable & non_revocable:
+        name = min(mixed)
         return (
             f"{owner} mixes revocable and non-revocable resources:"
             f" Cannot use both revocable and non-revocable '{name}' at the same time"
@@ -228,7 +230,8 @@ def _validate_variable(variable: Environment.Variable) -> Problem:
         return _validate_secret(variable.secret)
     else:
         value = variable.secret.value.data
-        if value.decode(errors="ignore").encode() != value:
+        is_utf8 = value.decode(errors="ignore").encode() == value
+        if not is_utf8:
             return "has a secret that is not UTF-8; use a secret volume"
 
     if b"\0" in value:
@@ -287,14 +290,15 @@ def _validate_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
         return "Only cpus and mem may be included in a task's resource limits"
 
     resources = resources_of(task.resources)
-    for name, short, long in (("cpus", "cpu", "CPU"), ("mem", "memory", "memory")):
+    # Mesos words the resource differently in its two messages.
+    for name, word_if_low, word_if_missing in (("cpus", "cpu", "CPU"), ("mem", "memory", "memory")):
         limit = task.limits.get(name)
         if limit is None:
             continue
         if not resources.scalar(name):
-            return f"When a {long} limit is specified, a {long} request must also be specified"
-        if not limit.value >= resources.scalar(name):
-            return f"The {short} limit must be greater than or equal to the {short} request"
+            return f"When a {word_if_missing} limit is specified, a {word_if_missing} request must also be specified"
+        if not limit.value >= resources.scalar(name):  # written this way to reject NaN too
+            return f"The {word_if_low} limit must be greater than or equal to the {word_if_low} request"
     return None
 
 

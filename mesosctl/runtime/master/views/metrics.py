@@ -117,33 +117,30 @@ async def collect_metrics(state: State) -> dict[str, float]:
     cluster do not delay those requests.
     """
     frameworks = tuple(state.frameworks.values())
-    active = {framework.id: Counter[TaskState]() for framework in frameworks}
+    task_counts = {framework.id: Counter[TaskState]() for framework in frameworks}
 
     def count_states(batch: tuple[str, Sequence[MasterTask]]) -> None:
         framework_id, tasks = batch
-        active[framework_id].update(map(_state_of, tasks))
+        task_counts[framework_id].update(map(_state_of, tasks))
 
     await map_in_turns(count_states, _batch_active_tasks(frameworks))
 
     total = await sum_in_batches(agent.total for agent in state.agents.values())
-    offers = await sum_in_batches(offer.resources for offer in state.offers.values())
+    offered = await sum_in_batches(offer.resources for offer in state.offers.values())
     used = Resources.total(framework.used for framework in frameworks)
-    held = used + offers
+    held = used + offered
 
     def assemble_metrics() -> dict[str, float]:
-        sections = (
-            _collect_cluster_gauges(state, active.values()),
+        pairs = chain(
+            _collect_cluster_gauges(state, task_counts.values()),
             _collect_event_counters(state),
             _collect_resource_metrics(total, used, held),
+            _collect_role_metrics(state, total, held),
+            _collect_internal_metrics(state),
         )
-        metrics = {
-            name: float(value)
-            for name, value in chain(
-                *sections, _collect_role_metrics(state, total, held), _collect_internal_metrics(state)
-            )
-        }
+        metrics = {name: float(value) for name, value in pairs}
         for framework in frameworks:
-            metrics |= _collect_framework_metrics(framework, active[framework.id])
+            metrics |= _collect_framework_metrics(framework, task_counts[framework.id])
         return metrics
 
     return await run_in_turn(assemble_metrics)
@@ -221,14 +218,15 @@ def _collect_resource_metrics(total: Resources, used: Resources, held: Resources
     `held` is what frameworks use plus what they are currently offered.
     """
     for name in _SCALARS:
+        # Non-revocable resources have the plain names, such as `cpus_total`, and revocable ones have a suffix.
         for suffix, in_cluster, in_use in (
             ("", total.filter(lambda kind: not kind.revocable), used.filter(lambda kind: not kind.revocable)),
             ("_revocable", total.revocable(), used.revocable()),
         ):
-            whole, part = in_cluster.scalar(name), in_use.scalar(name)
-            yield f"master/{name}{suffix}_total", whole
-            yield f"master/{name}{suffix}_used", part
-            yield f"master/{name}{suffix}_percent", part / whole if whole else 0.0
+            total_amount, used_amount = in_cluster.scalar(name), in_use.scalar(name)
+            yield f"master/{name}{suffix}_total", total_amount
+            yield f"master/{name}{suffix}_used", used_amount
+            yield f"master/{name}{suffix}_percent", used_amount / total_amount if total_amount else 0.0
 
     held_amounts = held.quantities().to_floats()
     for name, amount in total.quantities().to_floats().items():
@@ -242,7 +240,8 @@ def _collect_role_metrics(state: State, total: Resources, held: Resources) -> It
     For each resource, a role and its subroles hold some fraction of the cluster's total. The largest of these fractions
     is the role's dominant share.
     """
-    amounts, by_role = total.quantities(), held.allocations()
+    amounts = total.quantities()
+    by_role = held.allocations()
     for role in dict.fromkeys(role for framework in state.frameworks.values() for role in framework.roles):
         held_amounts = sum_with_subroles(by_role, role).quantities()
         shares = [held_amounts.get(name, 0) / amount for name, amount in amounts.items()]

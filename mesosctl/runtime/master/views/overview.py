@@ -59,7 +59,8 @@ def make_state_view(state: State, version: Json, flags: Mapping[str, str] | None
     }
 
     if flags is not None:
-        view |= {name: flags[name] for name in ("cluster", "log_dir") if name in flags} | {"flags": flags}
+        view |= {name: flags[name] for name in ("cluster", "log_dir") if name in flags}
+        view["flags"] = flags
 
     return view | {
         "slaves": listed(make_agent_view, state.agents.values()),
@@ -80,24 +81,27 @@ async def make_summary_view(state: State) -> Json:
     framework_tallies: defaultdict[str, _TaskTally] = defaultdict(_TaskTally)
 
     def count_task(task: MasterTask) -> None:
-        for tally, other in (
-            (agent_tallies[task.agent_id], task.framework_id),
-            (framework_tallies[task.framework_id], task.agent_id),
-        ):
-            tally.states[task.state] += 1
-            tally.others[other] = None
+        agent_tally = agent_tallies[task.agent_id]
+        agent_tally.states[task.state] += 1
+        agent_tally.others[task.framework_id] = None
+
+        framework_tally = framework_tallies[task.framework_id]
+        framework_tally.states[task.state] += 1
+        framework_tally.others[task.agent_id] = None
 
     frameworks = tuple(state.frameworks.values())
     tasks = (chain(owner.tasks.values(), owner.unreachable.values(), owner.completed) for owner in frameworks)
-    await map_in_turns(count_task, await run_in_turn(lambda: tuple(chain.from_iterable(tasks))))
+    # Copy the tasks in one step, because they can change between the steps ("turns") of the counting.
+    all_tasks = await run_in_turn(lambda: tuple(chain.from_iterable(tasks)))
+    await map_in_turns(count_task, all_tasks)
 
     def summarize_agent(agent: RegisteredAgent) -> Json:
-        tasks = agent_tallies[agent.id]
-        return make_agent_view(agent) | tasks.to_json() | {"framework_ids": list(tasks.others)}
+        tally = agent_tallies[agent.id]
+        return make_agent_view(agent) | tally.to_json() | {"framework_ids": list(tally.others)}
 
     def summarize_framework(framework: Framework) -> Json:
-        tasks = framework_tallies[framework.id]
-        return make_framework_summary(framework) | tasks.to_json() | {"slave_ids": list(tasks.others)}
+        tally = framework_tallies[framework.id]
+        return make_framework_summary(framework) | tally.to_json() | {"slave_ids": list(tally.others)}
 
     info = state.options.info
     return {

@@ -56,7 +56,8 @@ async def sum_in_batches(parts: Iterable[Resources]) -> Resources:
 
     `parts` is copied first, so it may change while the sum is computed.
     """
-    return Resources.total(await map_in_turns(Resources.total, batches(tuple(parts), _BATCH_SIZE)))
+    partial_sums = await map_in_turns(Resources.total, batches(tuple(parts), _BATCH_SIZE))
+    return Resources.total(partial_sums)
 
 
 def sum_held_by_role(state: State) -> dict[str, Resources]:
