@@ -1,7 +1,8 @@
 """Turns the words with which a host reports a change into `HostEffect`s, from which plans and logs are written.
 
 mesosctl changes a host with a shell program (see `program.py`). For each resource that differs, such as a file or a
-service, the program prints a few words: `create`, `start and enable`, `install a b`, and so on.
+service, the program prints a few words: `create`, `start and enable`, `install a b`, and so on. A `HostEffect` is a
+verb and its target. If the effect only adds something to the host, its field `adds` has the kind of that thing.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ KINDS: dict[type[Resource], str] = {File: "file", Directory: "folder", Account: 
 def parse_effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
     """Return the effects that these words of the host's program describe for the resource.
 
-    Unknown words become one general change, which keeps their first line and never counts as an addition.
+    Unknown words become a single effect with the general verb CHANGE, which quotes their first line.
     """
     if not words:
         return ()
@@ -39,6 +40,7 @@ def parse_effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
     if words in (Verb.CREATE, Verb.ADD):
         return (HostEffect(Verb(words), _describe_target(resource), adds=KINDS.get(type(resource), "")),)
     if VERBS.issuperset(clauses):
+        # Only the last verb gets the target, so that the effects read like "start and enable NAME".
         return (
             *(HostEffect(Verb(verb)) for verb in clauses[:-1]),
             HostEffect(Verb(clauses[-1]), _describe_target(resource)),
@@ -59,7 +61,11 @@ def parse_effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
 
 
 def _describe_target(resource: Resource) -> str:
-    """Return what a message calls the resource. Its kind is left out if the name and the verb make it obvious."""
+    """Return what a message calls the resource.
+
+    A file, an archive or a service is given by its path or name alone. The id of other resources begins with their
+    kind.
+    """
     if isinstance(resource, File | FileReverted | Archive):
         return resource.path
     return resource.name if isinstance(resource, Service | ServiceRemoved) else resource.id

@@ -1,4 +1,6 @@
-"""The kind of `Command` whose desired state is the content of files."""
+"""Defines `FileCommand`: a resource that is checked and applied by shell commands, and maintains the content of
+files.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +10,7 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class FileCommand(Command):
-    """A command that maintains what a `File` cannot describe, such as a keystore or one key of another program's JSON.
+    """A command for content that a `File` resource cannot describe, such as a keystore or one key in a JSON file.
 
     It runs like any other command. `mesosctl verify` counts it among the managed files, and shows its name if it fails.
     """

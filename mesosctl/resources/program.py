@@ -4,6 +4,10 @@ The program checks each resource, and changes it unless this is a dry run. It pr
 parses and documents. The shell functions that do the work are in the `*.sh` files of this folder, which together are
 called the "prelude". A program consists of the prelude functions that it needs, and one call for each resource.
 
+A call, also called a "step", begins with the name of a prelude function and the resource's index in the list. The
+functions that undo something mostly begin with `un`, as in `undirectory`. In the code below, `_q` quotes one word for
+the shell, and `_words` several. A "run" is one execution of a command, which sends programs to many hosts.
+
 The calls are wrapped in `main() { … }; main </dev/null; exit`, so that a program whose transfer is cut off runs
 nothing. All files and directories are checked with one `sha256sum` and one `stat`, and all packages with one query.
 Only differences cost further processes.
@@ -54,12 +58,12 @@ PARTS = (
     "services",
     "lock",
 )
-"""The files of the prelude."""
+"""The files of the prelude, without their extension."""
 
 _FUNCTION = re.compile(r"^(\w+)\(\) \{(?: .*|\n(?:.*\n)*?\})\n", re.MULTILINE)
 """A definition in the prelude: one line, or all lines up to a closing brace in the first column."""
 _FUNCTIONS = re.compile(r"((?:^\w+\(\) \{(?: .*|\n(?:.*\n)*?\})\n)+)", re.MULTILINE)
-"""A series of such definitions."""
+"""A series of consecutive function definitions."""
 _WORD = re.compile(r"(?<![\w$./-])[a-z_]+(?![\w=./\\-])")
 """A word that can be a command, unlike a variable or a part of a path."""
 _PLAIN_CHECK = re.compile(r"(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+)+( 2>/dev/null)?")
@@ -69,7 +73,7 @@ STATE_DIR = "/var/lib/mesosctl"
 """The host's folder for everything that `reset` needs to undo changes. The prelude calls it `$S`."""
 
 SAFE_PATH = re.compile(r"/[A-Za-z0-9_.,:@%+=/~-]*")
-"""The paths that are allowed. The program uses them unquoted in lists, so any other path is the caller's error."""
+"""The paths that are allowed. The program uses paths unquoted in lists, so any other path raises ValueError."""
 
 
 @frozen(kw_only=True)
@@ -88,11 +92,14 @@ class Mode:
     It may report other resources as up to date.
     """
     before_writing: bool = False
-    """A dry run that decides on which hosts to write. It also finds the services that a run would have to wait for."""
-    asks_members: bool = True
-    """Whether a dry run asks services with a quorum, such as ZooKeeper, whether they lead or follow.
+    """A dry run whose result decides which hosts get a writing program.
 
-    A dry run from which restarts are ordered must ask, or all members would restart at once.
+    It also finds the services that such a program would have to wait for.
+    """
+    asks_members: bool = True
+    """Whether a dry run asks the members of a service with a quorum, such as ZooKeeper, whether they lead or follow.
+
+    If the order of restarts is derived from the dry run, it must ask. Otherwise all members would restart at once.
     """
 
 
@@ -137,9 +144,11 @@ def compile_program(
     With `unlock`, the lock is released when the program ends, even if it fails.
     """
     # Set the variables that the prelude reads.
+    # Set the variables that the prelude reads. `open_state` reads the host's notes about earlier changes.
     body = [f"wants_diffs={int(mode.diff)} limit={step_timeout} dirty={_q(' '.join(sorted(dirty)))}\nopen_state\n"]
     if lock and mode.write:
         body.append(_compile_log_variables(resources, lock))
+    # The prelude needs the list of all directories in which services keep data or logs.
     managed = [item.path for item in resources if isinstance(item, Directory) and item.entries]
     if managed and not mode.revert:
         body.append(f"managed={_q(' '.join(managed))}\n")
@@ -160,7 +169,7 @@ def compile_program(
 def _strip_for_dry_run(item: Resource, mode: Mode) -> Resource:
     """Return the resource without the fields that a dry run does not use.
 
-    The proxy is among them, because its exported variables would also affect the checks of later stages.
+    The proxy is removed too, because its exported variables would also affect the checks of later resources.
     """
     if isinstance(item, Command):
         return replace(item, apply="")
@@ -186,6 +195,7 @@ def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None 
     It begins with the prelude functions that the code calls, takes the host's lock if one is given, and ends its output
     with the line `NONCE end`.
     """
+    # The prelude calls the nonce `n`, and `w` says whether the program may write.
     parts = ["main() {\n", f"n={nonce} w={int(write)}\n"]
     if lock:
         words = (lock.run, lock.control_machine, lock.seconds, lock.owner, lock.client, lock.action, int(lock.held))
@@ -260,10 +270,11 @@ def _compile_steps(resources: Sequence[Resource], *, write: bool) -> Iterator[st
 def _find_repeated_functions(resources: Sequence[Resource]) -> dict[str, str]:
     """Find the function definitions that occur in several `Command` scripts, and map each to a variable name.
 
-    The program then carries each only once, in that variable. The definitions stay text, which each command evaluates
-    in its own subshell, so their names cannot clash.
+    The program then carries each definition only once, as text in that variable. Each command evaluates the text in its
+    own subshell, so the names of different commands' functions cannot clash.
     """
     scripts = (script for item in resources if isinstance(item, Command) for script in (item.check, item.apply))
+    # The pieces at odd indices are the definitions.
     counts = Counter(definitions for script in scripts for definitions in _split_at_functions(script)[1::2])
     return {text: f"functions_{number}" for number, (text, count) in enumerate(counts.items()) if count > 1}
 
@@ -344,7 +355,7 @@ def _compile_batch(batch: list[tuple[int, File | Directory]], *, write: bool) ->
 def _hide_old_content(item: Resource, step: str) -> str:
     """Return the call `step`, wrapped so that it does not print the old content if that is secret or not needed.
 
-    It is not needed for a `FileReverted`.
+    The old content is not needed for a `FileReverted`, which gets no diff.
     """
     hush = isinstance(item, FileReverted) or (isinstance(item, File | Block) and item.secret)
     return f"hush=1\n{step}hush=\n" if hush else step
@@ -370,6 +381,7 @@ def _compile_file(item: File, index: int, write: bool) -> str:
     steps = [] if owner == "root:root" else [f'chown {_q(owner)} "$t"']
     steps += [f'chmod {mode} "$t"'] if int(mode, 8) & ~0o666 else []
     steps.append(f'printf %s {_q(item.content)} >"$t"')
+    # `put_file` succeeds if the file has to be written, and `written` is told whether that worked.
     return f"if put_file {index} {words}; then\n{' && '.join(steps)}\nwritten $? {index}\nfi\n"
 
 
@@ -403,7 +415,7 @@ def _safe_path(path: str) -> str:
 
 
 def format_entries(entries: Sequence[str]) -> str:
-    """Return `Directory.entries` as the prelude expects them.
+    """Return `Directory.entries`, the patterns for what a service writes there, as the prelude expects them.
 
     Raises ValueError for an unsafe pattern, such as one that could match the directory itself or everything in it.
     """
@@ -452,6 +464,7 @@ def _compile_revert(resource: Resource, index: int) -> str:
     raise TypeError(f"no program for {type(resource).__name__}")
 
 
+# Undoing a file or a link is the same call as applying a `FileReverted`.
 @_compile_revert.register(File)
 @_compile_revert.register(Link)
 @_compile_revert.register(FileReverted)
@@ -563,11 +576,13 @@ def _(item: Service, index: int) -> str:
 
 @_compile_revert.register
 def _(item: Service, index: int) -> str:
+    # Another program's service is not removed. It only has to restart with the undone configuration.
     return _compile_apply(item, index) if item.only_if_installed else _compile_service_revert(item, index)
 
 
 @_compile_revert.register(ServiceRemoved)
 def _compile_service_revert(item: Service | ServiceRemoved, index: int) -> str:
+    # The last argument says whether to enable the units again that this service has replaced.
     return f"unservice {index} {_words(item.name, item.manager, '1')}"
 
 

@@ -52,14 +52,14 @@ from mesosctl.resources.types import Block, File, Link, Resource, Service
 from mesosctl.settings.mask import hide_keys
 
 SECRET = "content differs; it is secret and not shown"
-"""Is shown instead of the diff of a secret file."""
+"""The text that is shown instead of the diff of a secret file."""
 
 Started = Callable[[int, str], None]
-"""Gets the index of a resource whose work may take long, and what it waits for, or "" while it works."""
+"""A callback for a resource whose work may take long. It gets the index, and what is being waited for, or ""."""
 Finished = Callable[[int, Result], None]
-"""Gets the index and the result of a resource."""
+"""A callback that gets the index and the result of a resource."""
 Awaited = Callable[[str], None]
-"""Gets the holder of the host's lock, when the program begins to wait for it."""
+"""A callback for when the program begins to wait for the host's lock. It gets the holder of the lock."""
 
 
 def ignore_progress(*_: object) -> None:
@@ -108,14 +108,14 @@ class ResultReader:
         self.unfinished: set[int] = set()
         """The indices of resources that need no change, but leave work for a program that writes."""
         self.members: dict[int, str] = {}
-        """The states of the voting services, by index."""
+        """By index, the state (such as `leader`) of each service that is a member of a quorum."""
 
         self.complete = False
         """Whether the program has run to its end."""
         self.cause = ""
         """The id of the cause for which the program has ended early, if it is known."""
         self.locked = ""
-        """Why the host could not be locked, or "" if it was."""
+        """The error message if the program could not take the host's lock, and otherwise ""."""
         self.holder = ""
         """Who holds the lock instead; see `engine.lock_holder`."""
 
@@ -124,7 +124,7 @@ class ResultReader:
         return [note for _, note in self.indexed_notes]
 
     def line(self, line: str) -> None:
-        """Process one line of the program's output, by the tables at the top of this module."""
+        """Process one line of the program's output, according to the tables at the top of this module."""
         if not line.startswith(self._prefix):
             return
 
@@ -212,7 +212,8 @@ class ResultReader:
         if resource.secret:
             return SECRET
 
-        # Undoing may restore an original, and only the host knows its content.
+        # When a resource is undone, there is a diff only if known content is removed. Otherwise an original may be
+        # restored, and only the host knows its content.
         removes_known_content = Action.REMOVE in actions and index in self._old_content
         if self._revert and not removes_known_content:
             return ""
@@ -226,7 +227,8 @@ class ResultReader:
 @functools.lru_cache(maxsize=256)  # a file that lists all hosts changes in the same way on each
 def _make_unified_diff(path: str, before: str, after: str) -> str:
     """Return the diff between two contents of a file, or a sentence if a diff would not show the difference."""
-    # Keys are hidden before the diff is made. It may show only the middle of a key, which could not be recognized.
+    # Private keys are hidden before the diff is made. A diff may show only the middle of a key, which could no longer
+    # be recognized as one.
     shown_before, shown_after = hide_keys(before), hide_keys(after)
     if before != after and shown_before == shown_after:
         return SECRET

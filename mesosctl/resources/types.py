@@ -14,7 +14,7 @@ from typing import BinaryIO
 from mesosctl.support.frozen import frozen
 
 ANY_SERVICE = "*"
-"""A value for `reread_by`: every program rereads the file, because the C library does so for it."""
+"""A value for `Resource.reread_by` that means all services. It is for files that the C library rereads by itself."""
 
 
 @frozen(kw_only=True)
@@ -33,7 +33,9 @@ class Resource:
     the services.
     """
     postponed: tuple[str, ...] = ()
-    """The services for which the coming change can wait until their next restart. A revert does restart them."""
+    """The services for which a change of this resource can wait until their next restart. A revert does restart
+    them.
+    """
 
     def list_notified(self, *, revert: bool) -> tuple[str, ...]:
         """Return the services that are restarted when the resource is applied, or undone with `revert`."""
@@ -109,8 +111,8 @@ class Block(Resource):
     """Lines of our own, between marker lines, at the end of a file that others write too.
 
     An empty `content` removes the block. The marker lines begin with `comment`, and `name` tells several blocks of one
-    file apart. `mode`, `owner` and `group` apply only if the file has to be created. The exception is a mode that gives
-    group and others no access: an existing file is closed to them too, as long as the block is in it.
+    file apart. `mode`, `owner` and `group` apply only if the file has to be created. There is one exception: if `mode`
+    gives group and others no access, they also lose their access to an existing file, as long as the block is in it.
     """
 
     path: str
@@ -158,8 +160,10 @@ class Link(Resource):
 
 @frozen(kw_only=True)
 class Account(Resource):
-    """A system user with a group of the same name and no login. An existing user is not changed. A revert keeps both,
-    because files may belong to them."""
+    """A system user with a group of the same name and no login. An existing user is not changed.
+
+    A revert keeps the user and the group, because files may belong to them.
+    """
 
     name: str
     home: str
@@ -183,7 +187,7 @@ class Packages(Resource):
     local_source: str = ""
     """A folder on the host with a package source to be used instead of the host's own."""
     may_go_early: bool = False
-    """Whether they need none of the resources before them, and so may be installed together with earlier packages."""
+    """Whether these packages need none of the resources before them, and so may be installed with earlier packages."""
 
     @property
     def id(self) -> str:
@@ -267,8 +271,8 @@ class Service(Resource):
     start: bool = True
     """If False, a stopped service is enabled but not started. A running one is still restarted.
 
-    If it was not ready before that restart, it only has to stay up afterwards. It must become ready only if `needs`
-    says that it could.
+    If the service was not ready before that restart, it only has to stay up afterwards. It also has to become ready if
+    `needs` reports that nothing keeps it from doing so.
     """
     restart: bool = True
     """If False, the unit files are reloaded, but a running process is left alone."""
@@ -283,8 +287,8 @@ class Service(Resource):
     port: int = 0
     """The port of a server that this service may replace.
 
-    A server that listens there, but was started by hand or by another unit, counts as the running service. Where a
-    restart is due, that server is stopped and the service is started.
+    A server that listens on this port, but was started by hand or by another unit, counts as the running service. If a
+    restart is due, that server is stopped and this service is started.
     """
     member: str = ""
     """For a service with a quorum, such as ZooKeeper: a sh command that prints this member's state.
@@ -346,7 +350,7 @@ class SentFile:
 
 @frozen(kw_only=True)
 class Delivery(Command):
-    """Files that are sent first, unless the host has them already, and a command that uses them."""
+    """A command that needs files from this machine. They are uploaded first, unless the host has them already."""
 
     files: tuple[SentFile, ...]
 
@@ -355,16 +359,16 @@ class Delivery(Command):
 class AroundRestart(Command):
     """A command that prepares the restart of a service of other software, such as Docker, or cleans up after it.
 
-    `mesosctl.engine.stage` applies it together with that service, as the hosts restart it in turn. It is also applied
-    in a revert, because the service restarts when a setting is undone, too.
+    `mesosctl.engine.stage` applies the command together with that service, while the hosts restart the service one
+    after another. The command is also applied in a revert, because undoing a setting restarts the service too.
     """
 
 
 @frozen(kw_only=True)
 class Obstacle(AroundRestart):
-    """A condition without which the restart would do harm.
+    """A check that the restart of such a service would do no harm.
 
-    If its check fails, the host is skipped, and `name` is shown as the reason.
+    If the check fails, the host is skipped, and `name` is shown as the reason.
     """
 
 

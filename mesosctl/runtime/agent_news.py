@@ -1,8 +1,8 @@
 """Messages by which the master tells a framework that an agent has a new host name, zone or attributes.
 
 A framework cannot rely on offers for this, because a full agent makes no offers and an idle framework suppresses them.
-Instead, it adds `LABEL` to its FrameworkInfo, as Marathon does. The master then sends it the AgentInfo of every agent
-when it subscribes, and later that of each agent that registers again.
+Instead, the framework adds `LABEL` to its FrameworkInfo, as Marathon does. When the framework subscribes, the master
+then sends it the AgentInfo of every agent. Later the master sends the AgentInfo of each agent that registers again.
 
 The news travels as ordinary framework messages. Their sender is `EXECUTOR_ID`, an executor that does not exist.
 """

@@ -79,7 +79,9 @@ class Withheld(msgspec.Struct, frozen=True, omit_defaults=True):
     everything: bool = field(name="everything", default=False)
     """The host is shutting down, so none of its resources should be offered."""
     containers: bool = field(name="containers", default=False)
-    """The Docker engine is down. No resource is withheld for that, but the offers say so (see `docker_down.py`)."""
+    """The Docker engine is down. No resource is withheld for this reason, but the offers report it
+    (`docker_down.py`).
+    """
 
 
 class Register(Message, frozen=True, tag="Register"):
@@ -94,19 +96,23 @@ class Register(Message, frozen=True, tag="Register"):
     """Dynamic reservations and persistent volumes."""
     capabilities: tuple[AgentInfo.Capability, ...] = field(name="capabilities", default=())
     ip: str | None = field(name="ip", default=None)
-    """The address of the agent's API. None: the address that this stream comes from."""
+    """The address of the agent's API. None means the address that this stream comes from."""
     order: tuple[int, int] = field(name="order", default=(0, 0))
     """How often the agent has been started, and how often it has tried to register since its last start.
 
     The pair increases with each registration, so it shows which of two registrations is the newer.
     """
     delegation_key: str | None = field(name="delegation_key", default=None)
-    """The key that signs the requests which the master forwards to this agent (`http/delegation.py`). It is never
-    stored.
+    """The key that signs the requests which the master forwards to this agent (`http/delegation.py`).
+
+    The key is never written to disk.
     """
     withheld: Withheld = field(name="withheld", default=Withheld())
     was_registered: bool = field(name="was_registered", default=False)
-    """Whether this agent process has been registered before. If most agents have not, the whole cluster is starting."""
+    """Whether this agent process has been registered before.
+
+    If that is false for most agents, the master concludes that the whole cluster is starting.
+    """
 
 
 class StatusUpdate(Message, frozen=True, tag="StatusUpdate"):
@@ -133,12 +139,15 @@ class ExecutorMessage(Message, frozen=True, tag="ExecutorMessage"):
 
 
 class History(Message, frozen=True, tag="History"):
-    """The finished tasks and executors that the agent remembers. Sent to each master after registration, in parts."""
+    """The finished tasks and frameworks that the agent remembers.
+
+    After registering with a master, the agent sends its history in one or more of these messages.
+    """
 
     tasks: tuple[RunningTask, ...] = field(name="tasks", default=())
     """Tasks whose terminal status has been acknowledged."""
     over: tuple[FrameworkInfo, ...] = field(name="over", default=())
-    """Frameworks that a master has shut down."""
+    """The frameworks that a master has shut down."""
 
 
 class Pong(Message, frozen=True, tag="Pong"):
@@ -152,14 +161,17 @@ class Unregister(Message, frozen=True, tag="Unregister"):
 
 
 class Registered(Message, frozen=True, tag="Registered"):
-    """The agent is admitted with this id. Sent once that is durable in the registry."""
+    """The agent is admitted with this id. This is sent once the admission is stored in the master's registry."""
 
     agent_id: AgentID = field(name="agent_id")
     master: MasterInfo = field(name="master")
     ping_seconds: float = field(name="ping_seconds")
     """The interval of pings. An agent that gets none for five times as long reconnects."""
     cluster_size: int | None = field(name="cluster_size", default=None)
-    """How many agents would register at once after a change of leader. Masters before release 0.4 do not send it."""
+    """How many agents would register at once after a change of leader.
+
+    Masters before mesosctl 0.4 do not send this field.
+    """
 
 
 class Refused(Message, frozen=True, tag="Refused"):
@@ -179,7 +191,7 @@ class RunTasks(Message, frozen=True, tag="RunTasks"):
     framework: FrameworkInfo = field(name="framework")
     tasks: tuple[TaskInfo, ...] = field(name="tasks")
     executor: ExecutorInfo | None = field(name="executor", default=None)
-    """None: each task gets a command executor."""
+    """None means that each task gets its own command executor."""
     group: bool = field(name="group", default=False)
     launches_executor: bool = field(name="launches_executor", default=True)
     """Whether this message starts the executor. If so, the master counts the executor's resources as used until it gets

@@ -82,7 +82,7 @@ OBJECTS: Mapping[str, str] = {
     "view_roles": "roles",
     "view_tasks": "users",
 }
-"""For each action, the key under which its rules list their objects."""
+"""For each action, the JSON key under which its rules list their objects."""
 _SUBROLES_SUFFIX = "/%"
 
 
@@ -95,7 +95,7 @@ class _Entity(msgspec.Struct, frozen=True):
     """True for the type NONE, which makes the rule forbid the action."""
 
     def matches(self, value: str | None) -> bool:
-        """Check whether the rule applies to this value. The value None matches only ANY and NONE."""
+        """Check whether the rule applies to this value. The value None matches only the types ANY and NONE."""
         return self.values is None or (value is not None and self._lists_value(value))
 
     def allows(self, value: str | None) -> bool:
@@ -151,7 +151,7 @@ class Permit(msgspec.Struct, frozen=True):
         return self.principal if self.acls else None, self.is_limited
 
     def may_deploy(self, app_id: str | None) -> bool:
-        """Check whether the caller is a `deploy` login for this app or pod of Marathon."""
+        """Check whether the caller has a `deploy` login that covers this app or pod of Marathon."""
         return self.login is not None and self.login.kind == "deploy" and bool(app_id and self.login.covers(app_id))
 
     def require_call(self, call: str) -> None:

@@ -50,7 +50,9 @@ def start_one_off(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
 
 
 async def run_until_one_ends(parts: Iterable[Coroutine[Any, Any, object]]) -> None:
-    """Run all parts until one of them ends, and then cancel the others. Raises that part's exception."""
+    """Run all parts until one of them ends, and then cancel the others. If that part has failed, raise its
+    exception.
+    """
     tasks = [asyncio.create_task(part) for part in parts]
     try:
         ended, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

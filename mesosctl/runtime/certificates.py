@@ -14,7 +14,11 @@ from typing import Any, Protocol, cast
 
 
 class _LazyContext(ssl.SSLContext):
-    """A TLS context that loads the system's certificates on first use, and then becomes a plain `ssl.SSLContext`."""
+    """A TLS context that loads the system's certificates on first use, and then becomes a plain `ssl.SSLContext`.
+
+    The methods seem to call themselves. But `_load_certificates` changes the object's class, so they call the base
+    class.
+    """
 
     def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
         _load_certificates(self)

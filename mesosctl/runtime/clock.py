@@ -68,7 +68,7 @@ class LoopClock:
         """Queue `callback` to run in a later iteration of the event loop.
 
         Each iteration runs only one queued callback, however many are waiting. Serving a request takes several
-        iterations, and each of them would otherwise wait for all the callbacks.
+        iterations, and the request would otherwise have to wait for all the callbacks in each iteration.
         """
         self._turns.append(callback)
         if len(self._turns) == 1:

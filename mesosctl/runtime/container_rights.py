@@ -1,7 +1,8 @@
 """Rules for whether a Docker container is safe to entrust to a `deploy` login.
 
-Such a login may run apps, but must not become root on a host. Marathon applies the rules before it runs a container for
-the login, and an agent applies them before it lets the login enter one.
+A `deploy` login is an account of the cluster's APIs that may run apps, but must not become root on a host. Marathon
+applies the rules before it runs a container for such an account, and an agent applies them before it lets the account
+enter a container.
 
 Root inside a container is harmless only if the container shares nothing with the host except its own sandbox. With the
 host's network, a persistent volume or fetched files, root could leave a setuid program or a device where a task on the
