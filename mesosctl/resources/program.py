@@ -149,9 +149,9 @@ def compile_program(
     if lock and mode.write:
         body.append(_compile_log_variables(resources, lock))
     # The prelude needs the list of all directories in which services keep data or logs.
-    managed = [item.path for item in resources if isinstance(item, Directory) and item.entries]
-    if managed and not mode.revert:
-        body.append(f"managed={_q(' '.join(managed))}\n")
+    service_directories = [item.path for item in resources if isinstance(item, Directory) and item.entries]
+    if service_directories and not mode.revert:
+        body.append(f"managed={_q(' '.join(service_directories))}\n")
     if mode.only_restarts:
         body.append("only_restarts=1\n")
     if mode.before_writing:
@@ -160,9 +160,8 @@ def compile_program(
     if mode.revert:
         body += _compile_revert_steps(resources)
     else:
-        body += _compile_steps(
-            resources if mode.write else [_strip_for_dry_run(item, mode) for item in resources], write=mode.write
-        )
+        to_compile = resources if mode.write else [_strip_for_dry_run(item, mode) for item in resources]
+        body += _compile_steps(to_compile, write=mode.write)
     return assemble(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock)
 
 
@@ -201,8 +200,10 @@ def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None 
         words = (lock.run, lock.control_machine, lock.seconds, lock.owner, lock.client, lock.action, int(lock.held))
         parts.append(f"releasing={'1' if unlock else ''}\ntake_lock {_words(*map(str, words))}\n")
     parts += body
+    # `speak` prints the result lines that are still buffered.
     parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null; exit\n')
-    return "".join([_build_prelude(frozenset().union(*map(_find_called_functions, parts))), *parts])
+    called: frozenset[str] = frozenset().union(*map(_find_called_functions, parts))
+    return "".join([_build_prelude(called), *parts])
 
 
 def without_comments(script: str) -> str:
@@ -226,7 +227,8 @@ def _load_prelude() -> tuple[str, dict[str, str]]:
 @functools.lru_cache(maxsize=1024)  # most steps are the same on many hosts
 def _find_called_functions(text: str) -> frozenset[str]:
     """Return the prelude functions that this shell code may call: all whose name occurs in it as a word."""
-    return frozenset(_load_prelude()[1].keys() & _WORD.findall(text))
+    _, functions = _load_prelude()
+    return frozenset(functions.keys() & _WORD.findall(text))
 
 
 @functools.cache
@@ -261,10 +263,10 @@ def _compile_steps(resources: Sequence[Resource], *, write: bool) -> Iterator[st
             if isinstance(resource, Command):
                 yield _compile_command(resource, index, variables)
                 continue
-            companions = (
-                _compile_early_packages(resource, resources[index + 1 :]) if isinstance(resource, Packages) else ""
-            )
-            yield _hide_old_content(resource, f"{_compile_apply(resource, index)}{companions}\n")
+            early_packages = ""
+            if isinstance(resource, Packages):
+                early_packages = _compile_early_packages(resource, resources[index + 1 :])
+            yield _hide_old_content(resource, f"{_compile_apply(resource, index)}{early_packages}\n")
 
 
 def _find_repeated_functions(resources: Sequence[Resource]) -> dict[str, str]:
@@ -288,13 +290,15 @@ def _split_at_functions(script: str) -> Sequence[str]:
 def _compile_command(item: Command, index: int, variables: Mapping[str, str]) -> str:
     """Return the call for a `Command`. Repeated function definitions are replaced by their `variables`."""
 
-    def word(script: str) -> str:
+    def quote_script(script: str) -> str:
         return "".join(
             f'"${variables[piece]}"' if piece in variables else _q(piece) for piece in _split_at_functions(script)
         )
 
+    # The last argument tells the prelude that the check needs no subshell.
     plain = " 1" if _PLAIN_CHECK.fullmatch(item.check) else ""
-    return f"command_ {index} {word(item.check)} {word(item.apply)} {_q(_services(item))}{plain}\n"
+    check, apply = quote_script(item.check), quote_script(item.apply)
+    return f"command_ {index} {check} {apply} {_q(_services(item))}{plain}\n"
 
 
 def _compile_query_lists(resources: Sequence[Resource]) -> str:
@@ -371,15 +375,20 @@ def _compile_directory(item: Directory, index: int) -> str:
 @functools.lru_cache(maxsize=1024)  # most files are the same on many hosts
 def _compile_file(item: File, index: int, write: bool) -> str:
     """Return the code that checks a file and, with `write`, writes it to the temporary file `$t` if it differs."""
-    digest, mode, owner = hashlib.sha256(item.content.encode()).hexdigest(), _format_mode(item), _owner(item)
-    # A new file gets its mode from the umask if possible, which saves starting chmod.
-    umask = 0o666 & ~int(mode, 8) if int(mode, 8) & ~0o666 == 0 else 0o077
+    digest = hashlib.sha256(item.content.encode()).hexdigest()
+    mode, owner = _format_mode(item), _owner(item)
+    # A new file gets its mode from the umask if possible, which saves starting chmod. A umask can only take away from
+    # 0666, so a mode with further bits (such as execute) does need chmod.
+    mode_bits = int(mode, 8)
+    needs_chmod = mode_bits & ~0o666 != 0
+    umask = 0o077 if needs_chmod else 0o666 & ~mode_bits
     words = _words(digest, mode, owner, _safe_path(item.path), _escape_path(item.path), _services(item), f"{umask:03o}")
     if not write:
         return f"put_file {index} {words}\n"
 
     steps = [] if owner == "root:root" else [f'chown {_q(owner)} "$t"']
-    steps += [f'chmod {mode} "$t"'] if int(mode, 8) & ~0o666 else []
+    if needs_chmod:
+        steps.append(f'chmod {mode} "$t"')
     steps.append(f'printf %s {_q(item.content)} >"$t"')
     # `put_file` succeeds if the file has to be written, and `written` is told whether that worked.
     return f"if put_file {index} {words}; then\n{' && '.join(steps)}\nwritten $? {index}\nfi\n"
@@ -559,7 +568,8 @@ def _(item: Archive, index: int) -> str:
 
 @_compile_apply.register
 def _(item: Service, index: int) -> str:
-    seconds, switches = str(item.ready_timeout), (item.only_if_installed, item.restart, item.start)
+    seconds = str(item.ready_timeout)
+    switches = (item.only_if_installed, item.restart, item.start)
     words = (
         item.name,
         item.manager,

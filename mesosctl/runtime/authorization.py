@@ -104,9 +104,10 @@ class _Entity(msgspec.Struct, frozen=True):
     def _lists_value(self, value: str) -> bool:
         """Check whether the value is listed, either itself or through a pattern such as `a/%`."""
         values = self.values or frozenset()
-        return value in values or any(
-            pattern.endswith(_SUBROLES_SUFFIX) and value.startswith(pattern[:-1]) for pattern in values
-        )
+        if value in values:
+            return True
+        # `pattern[:-1]` is the pattern without its `%`.
+        return any(pattern.endswith(_SUBROLES_SUFFIX) and value.startswith(pattern[:-1]) for pattern in values)
 
 
 class Acls(msgspec.Struct, frozen=True):
@@ -124,9 +125,9 @@ class Acls(msgspec.Struct, frozen=True):
 
         `principal` is None if the caller did not authenticate. `value` is None to ask about the action on all objects.
         """
-        for subjects, objects in self.rules.get(action, ()):
-            if subjects.matches(principal) and objects.matches(value):
-                return subjects.allows(principal) and objects.allows(value)
+        for principals, objects in self.rules.get(action, ()):
+            if principals.matches(principal) and objects.matches(value):
+                return principals.allows(principal) and objects.allows(value)
         return self.permissive
 
 
@@ -148,7 +149,9 @@ class Permit(msgspec.Struct, frozen=True):
     @property
     def viewer(self) -> tuple[str | None, bool]:
         """A cache key that is equal for callers who may see the same things, so that they can share a response."""
-        return self.principal if self.acls else None, self.is_limited
+        # Without ACLs, the principal makes no difference.
+        principal = self.principal if self.acls else None
+        return principal, self.is_limited
 
     def may_deploy(self, app_id: str | None) -> bool:
         """Check whether the caller has a `deploy` login that covers this app or pod of Marathon."""
@@ -238,7 +241,8 @@ def _parse_rules(action: str, raw_rules: Any) -> tuple[tuple[_Entity, _Entity], 
 
 def _parse_entity(action: str, raw: Any) -> _Entity:
     """Parse one side of a rule, such as `{"values": ["web"]}` or `{"type": "ANY"}`. Raises ValueError."""
-    kind = raw.get("type", "SOME") if isinstance(raw, dict) and set(raw) <= {"type", "values"} else None
+    is_well_formed = isinstance(raw, dict) and set(raw) <= {"type", "values"}
+    kind = raw.get("type", "SOME") if is_well_formed else None
     if kind in ("ANY", "NONE"):
         return _Entity(None, denies=kind == "NONE")
 

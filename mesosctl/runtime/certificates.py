@@ -50,9 +50,9 @@ def _make_lazy(context: ssl.SSLContext) -> None:
 @contextmanager
 def defer_loading_certificates() -> Iterator[None]:
     """Make the TLS contexts that are created in this block load the system's certificates only when first used."""
-    contexts = cast(_ContextClass, ssl.SSLContext)
-    contexts.set_default_verify_paths = _make_lazy
+    context_class = cast(_ContextClass, ssl.SSLContext)
+    context_class.set_default_verify_paths = _make_lazy
     try:
         yield
     finally:
-        del contexts.set_default_verify_paths  # the attribute of the base class is visible again
+        del context_class.set_default_verify_paths  # the attribute of the base class is visible again

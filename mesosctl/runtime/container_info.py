@@ -15,9 +15,9 @@ BRIDGE_NETWORK = "mesos-bridge"
 
 def docker_image(container: ContainerInfo | None) -> Image.Docker | None:
     """Return the Docker image of a container of type MESOS, if it has one."""
-    image = (
-        container.mesos.image if container and container.type is ContainerInfo.Type.MESOS and container.mesos else None
-    )
+    if not (container and container.type is ContainerInfo.Type.MESOS and container.mesos):
+        return None
+    image = container.mesos.image
     return image.docker if image and image.type is Image.Type.DOCKER else None
 
 
