@@ -2,10 +2,22 @@
 
 Marathon is the scheduler that keeps apps and pods running on Mesos. The class `Marathon` holds the tree of groups with
 all definitions, connects the other parts of this package, and passes each request, offer, status update and probe
-result to the right one. It does no I/O, but acts through `MarathonEffects`.
+result to the right part. It does no I/O, but acts through `MarathonEffects`.
 
 Every change adds the apps that it concerns to the reconcile queue. For each queued app, the reconciler then compares
-the desired state with the app's instances, and decides what to launch and what to kill.
+the desired state with the app's instances, and decides what to launch and what to kill. That is not to be confused with
+reconciling *tasks*, which is Mesos' term for asking the master about their status.
+
+Words used here:
+
+    instance        one copy of an app or a pod, which gets a new task whenever its task ends
+    configuration   a version of an app's definition that ignores changes of the number of instances
+    resident        an app with persistent volumes, whose instances each have a reservation on one agent
+    checked         `app.checked` means that the app has health checks
+    probe           a single request to a task or its host, as for a health check
+    ingress, VIP    the cluster's load balancer, and a virtual IP address; both send clients to tasks
+    fallback        an unreachable instance that was replaced, but to which clients may still be sent
+    record          what is kept of an unreachable instance after its removal, since its task may still be running
 """
 
 from __future__ import annotations
@@ -98,7 +110,7 @@ from mesosctl.shared.marathon_model.volume_changes import VolumeSizes
 _OVERDUE_SECONDS = 30.0
 """How often Marathon looks for launches that take too long, and asks the master about unreachable tasks."""
 _AT_ONCE = 100
-"""How many instances of an app are added or stopped in one batch, before other work gets its turn."""
+"""How many instances of an app are added or stopped in one batch, at least, before other work gets its turn."""
 _BATCHES_PER_APP = 20
 """A large app gets larger batches, about this many, because each batch needs a pass over all its instances."""
 _replace = msgspec.structs.replace
@@ -142,6 +154,7 @@ class Marathon:
         self._apps: dict[str, App] = {}
         self._specs: dict[str, RunSpec] = {}
         self._version = ""
+        """The latest version that the tree has had. Versions are timestamps, and each new one must be later."""
         self._connected = False
         self._began = self._connected_at = clock.monotonic()
 
@@ -315,7 +328,11 @@ class Marathon:
         return instance.goal is not Goal.RUNNING or self._lifecycle.kills.pending(instance.task_id)
 
     def upstream_state(self, instance: Instance) -> UpstreamState | None:
-        """Return how the ingress and VIPs may use an instance (see `Upstream`), or None if it must get no requests."""
+        """Return how the ingress and VIPs may use an instance, or None if it must get no requests.
+
+        It is "ready" if it has passed its checks, and "unknown" if it has not passed them yet. It is "unreachable" if
+        it fails them or its agent is lost, but it may still be serving.
+        """
         if instance.task is None or self.is_leaving(instance):
             return None
         if instance.condition is Condition.RUNNING:
@@ -329,7 +346,7 @@ class Marathon:
     def instances_in_dns(self, app_id: str) -> list[Instance]:
         """Return the instances that an app's DNS names list: the running ones, and unreachable ones if none is ready.
 
-        An instance is listed before it is ready, because it may need its own name to become so.
+        A running instance is listed before it is ready, because it may need its own name in order to become ready.
         """
         instances = [instance for instance in self._instances.list_by_app(app_id) if not self.is_leaving(instance)]
         running = [instance for instance in instances if instance.condition is Condition.RUNNING]
@@ -339,7 +356,7 @@ class Marathon:
         return running
 
     def note_ingress(self) -> None:
-        """Note that an ingress follows this Marathon, so that tasks are taken out of it before they are killed."""
+        """Note that the cluster has an ingress, so that tasks are taken out of it before they are killed."""
         self._lifecycle.kills.note_ingress()
 
     @property
@@ -347,7 +364,9 @@ class Marathon:
         return self._lifecycle.kills.has_ingress
 
     def note_names(self) -> None:
-        """Note that a host serves this Marathon's DNS names and VIPs, so that tasks leave VIPs before a kill."""
+        """Note that the cluster has DNS names and VIPs, so that tasks are taken out of the VIPs before they are
+        killed.
+        """
         self._lifecycle.kills.note_names()
 
     @property
@@ -410,8 +429,8 @@ class Marathon:
     def cancel(self, deployment_id: str, *, force: bool = False, by: str | None = None) -> Deployment | None:
         """Cancel a deployment, and return the new deployment that reverts it.
 
-        Instances from before the cancelled deployment are used again. With `force`, nothing is reverted and the result
-        is None. Raise UnknownDeploymentError if there is no such deployment.
+        Instances that have survived from before the cancelled deployment are kept. With `force`, nothing is reverted
+        and the result is None. Raise UnknownDeploymentError if there is no such deployment.
         """
         deployment = self._deployments.get(deployment_id)
         if deployment is None:
@@ -477,6 +496,7 @@ class Marathon:
 
     def handle_offers(self, offers: Sequence[Offer]) -> None:
         """Accept or decline each of these offers. That happens at once, unless there is much to launch."""
+        # If the reservation of an unreachable instance is on offer, its task has ended. `kill` gives that task up.
         for instance in self._launcher.find_stranded_in_offers(offers):
             self._lifecycle.kill(instance)
         self._review_lost_tasks(offers)
@@ -523,8 +543,8 @@ class Marathon:
         This assigns service ports and versions, and raises ValidationError if the change is invalid. `returned` has the
         ids of the apps that are rolled back; for the other options, see `update_root`.
 
-        It takes time in proportion to the tree, but changes nothing, so it may run in another thread. Every reason to
-        refuse an update belongs here or in `find_overridden`, because a dry run stops after these two.
+        Planning takes time in proportion to the tree, but changes nothing, so it may run in another thread. Every
+        reason to refuse an update belongs here or in `find_overridden`, because a dry run stops after these two.
         """
         version = version or next_version(self._clock.now(), self._version)
         new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max)
@@ -563,7 +583,8 @@ class Marathon:
     def commit_update(self, planned: PlannedUpdate, *, force: bool, by: str | None = None) -> Deployment:
         """Carry out an update that was planned from the current tree, and return its deployment.
 
-        Deployments that it overrides are cancelled, and it begins once it is stored. Raise as `find_overridden` does.
+        The deployments that it overrides are cancelled. The new deployment begins once it is stored. Raise as
+        `find_overridden` does.
         """
         deployment, old_specs, now = planned.deployment, self._specs, self._clock.now()
         assert deployment.original is self._root
@@ -699,6 +720,7 @@ class Marathon:
             if desired.remove:
                 self._lifecycle.stop(instance)
             else:
+                # This keeps an instance that has volumes, and removes any other.
                 self._lifecycle.suspend(instance)
         self._add_instances(desired, min(launches, batch))
 
@@ -725,8 +747,8 @@ class Marathon:
     def _count_room_in_queue(self, app_id: str) -> int:
         """Return how many more of the app's instances may be added to the launch queue.
 
-        A stored app may be over the limits. It can still fill a small queue, and gets its other instances as these
-        launch.
+        A stored app may be over the limits on instances. It may still have up to `_MIN_BATCH_SIZE` instances in the
+        queue, and its other instances are added as those are launched.
         """
         limits, waiting = self._options.limits, self._instances.count_waiting(app_id)
         room = min(
@@ -741,13 +763,15 @@ class Marathon:
             return
 
         app, now = desired.app, self._clock.now()
-        # Versions may run ahead of the clock.
+        # A deployment waits for the instances that were created at or after its version, which is a timestamp. Versions
+        # may run ahead of the clock, so the creation time must not be earlier than the latest version.
         created = max(now, parse_version(self._version))
 
         stopped = [instance for instance in self._instances.list_by_app(app.id) if instance.goal is Goal.STOPPED]
         # In an upgrade, reuse the instances that it has just stopped rather than others with older data.
         if desired.replace:
             stopped.sort(key=lambda instance: instance.since, reverse=True)
+        # Prefer the instances whose tasks have already ended.
         resumed = sorted(stopped, key=lambda instance: instance.task is not None)[:count]
         for instance in resumed:
             self._lifecycle.run_again(_replace(instance, created=created), app)
@@ -780,13 +804,17 @@ class Marathon:
         """Return whether the instance was serving when Marathon last knew about it, so clients may still use it."""
         if instance.task is None or instance.task.started_at is None:
             return False
+        # An inherited instance was launched by an earlier leader, whose results of checks are lost.
         is_inherited = self._instances.age(instance.task) > self.seconds_led
         if not (is_inherited or self.passes_readiness(instance)):
             return False
         return self._health.may_serve(instance, is_inherited=is_inherited)
 
     def _health_for_kills(self, instance: Instance) -> bool | None:
-        """Return the instance's health for choosing what to kill: None if the network may have caused its failure."""
+        """Return the instance's health for choosing what to kill.
+
+        A failure that the network may have caused counts as unknown (None).
+        """
         healthy = self._health.healthy(instance)
         return None if healthy is False and self._may_serve(instance) else healthy
 
@@ -794,7 +822,7 @@ class Marathon:
         """Use offers to find out which unreachable tasks have ended.
 
         If a task's host makes an offer as a new agent, the task is forgotten before another task can get its ports. If
-        its own agent makes an offer, the master is asked about the task.
+        the task's own agent makes an offer, the master is asked about the task.
         """
         lost = self._list_lost_instances()
         if not lost:
@@ -817,7 +845,7 @@ class Marathon:
         self._ask_about(instance for instance in lost if instance.agent and instance.agent.id in offering_agent_ids)
 
     def _list_lost_instances(self) -> list[Instance]:
-        """Return the unreachable instances that were replaced, but whose tasks may still be running."""
+        """Return the fallbacks and the records: instances that were replaced, but whose tasks may still be running."""
         return [*self._instances.fallbacks.values(), *self._replaced.all()]
 
     def _ask_about(self, lost: Iterable[Instance]) -> None:
@@ -847,15 +875,15 @@ class Marathon:
             self._effects.reconcile(None)
 
     def _reconcile_old_tasks(self) -> None:
-        """Reconcile the tasks of apps and jobs, except those whose launch may still be on its way.
+        """Reconcile the tasks of apps and jobs, except those whose launch may still be on its way to the master.
 
-        The master would report those as gone.
+        The master would report such tasks as gone.
         """
         self._reconcile_tasks(_OVERDUE_SECONDS)
         self.jobs.reconcile(_OVERDUE_SECONDS)
 
     def _repeat_every(self, first: float, interval: float, act: Callable[[], None]) -> None:
-        """Call `act` after `first` seconds and then every `interval`, each time followed by the reconcile queue."""
+        """Call `act` after `first` seconds and then every `interval`. After each call, run the reconcile queue."""
 
         def again() -> None:
             self._clock.after(interval, again)

@@ -2,7 +2,7 @@
 
 The evidence is the last offer of each agent, with the reasons for which Marathon declined it. From these, this module
 builds an `Obstacle`: a message for people, such as an unmet constraint or a shortage of memory, and the details behind
-it. It appears in the diagnosis of a waiting app or job.
+it. The obstacle appears in the status of a waiting app or job.
 """
 
 from __future__ import annotations
@@ -177,9 +177,13 @@ def _describe_slow_constraint(app: RunSpec, declined: Sequence[DeclinedOffer]) -
 
 
 def _describe_unmet_constraints(matches: Sequence[ConstraintMatch], agents: int) -> str:
-    """Return a message about the constraints that together rule out all agents. `agents` is their number."""
+    """Return a message about the constraints that together rule out all `agent_count` agents.
+
+    Each of `matches` is a constraint, with the number of agents that meet it.
+    """
     met_by_none = [match for match in matches if not match.agents]
     unmet = met_by_none or [match for match in matches if match.agents < agents]
+    # If every agent meets every constraint, only the implicit constraint on the region can have ruled them out.
     if not unmet:
         return "the agents are in a different region from the master; a constraint on @region allows that"
     total = "1 agent" if agents == 1 else f"{agents} agents"

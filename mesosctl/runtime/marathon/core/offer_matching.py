@@ -52,6 +52,7 @@ class Reason(StrEnum):
     GPUS = "InsufficientGpus"
     PORTS = "InsufficientPorts"
     SCARCE = "DeclinedScarceResources"
+    """The agent has GPUs, and is kept for apps that need some."""
     DOCKER = "DockerDown"
 
 
@@ -105,7 +106,9 @@ class RemainingOffer(NamedTuple):
     offer: Offer
     agent: TaskAgent
     pool: ResourcePool
+    """The resources that are left, except for those that are dynamically reserved."""
     reserved: ReservedResources
+    """The resources that Marathon has reserved for instances with volumes, by reservation id."""
 
     @classmethod
     def from_offer(cls, offer: Offer, framework_id: str = "") -> RemainingOffer:

@@ -3,9 +3,9 @@
 `ResourcePool` holds what is left of an offer while Marathon places instances on it. Resources keep the form in which
 they were offered, because the master expects that form back; only their amounts change.
 
-The functions after it serve apps with persistent volumes, whose instances each have a dynamic reservation. A
-reservation carries two labels: `marathon_framework_id` is the framework that made it, and `marathon_task_id` is its id.
-That is the id of the first task that it was made for, and the instance keeps it for its later tasks. Whatever no
+The second half of the module serves apps with persistent volumes, whose instances each have a dynamic reservation. A
+reservation carries two labels. `marathon_framework_id` is the framework that made it. `marathon_task_id` is the
+reservation's id, which is the id of the instance's first task and stays the same for its later tasks. Whatever no
 instance needs any more is destroyed and unreserved as soon as it is offered. See docs/persistent-volumes.md of the
 original Marathon.
 """
@@ -66,7 +66,8 @@ class ResourcePool:
     def __init__(self, resources: Iterable[Resource], *, reserved: bool = False) -> None:
         """Build a pool from those of the resources that are not dynamically reserved.
 
-        With `reserved`, it is the other way round: the pool represents one dynamic reservation, without its volumes.
+        With `reserved`, only the dynamically reserved resources are used: the pool then represents one reservation,
+        without its volumes.
         """
         self._parts = [
             _Part(resource, amount, _get_qualified_name(resource), _get_reserved_role(resource))
@@ -334,9 +335,9 @@ def find_volumes(resources: Iterable[Resource], reservation: Reservation) -> lis
 
 
 def make_reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resource]) -> list[Offer.Operation]:
-    """Return the operations that reserve the resources and the volumes' disks, and create the volumes.
+    """Return the operations that reserve the `plain` resources and the volumes' disks, and create the volumes.
 
-    Both arguments must be in their reserved form.
+    Both arguments must be in their reserved form, as `reserve` returns it.
     """
     disks = [_without_volume(volume) for volume in volumes]
     operations = [

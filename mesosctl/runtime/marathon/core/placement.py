@@ -58,7 +58,7 @@ class Placement:
 def _remains(instance: Instance, configuration: str) -> bool:
     """Return whether the instance will still be on its agent after an upgrade to `configuration`.
 
-    That is also true of an old instance with volumes, because it is replaced in place.
+    That is also true of an old instance of a resident app (one with volumes), because it is replaced in place.
     """
     if instance.goal is Goal.DECOMMISSIONED:
         return False
@@ -68,7 +68,8 @@ def _remains(instance: Instance, configuration: str) -> bool:
 def _list_occupied_agents(instance: Instance) -> list[TaskAgent]:
     """Return the agents on which the instance counts for constraints.
 
-    An instance that is moving counts on both its agents. An unreachable one that was replaced counts on none.
+    An instance that is moving also counts on the agent of its `spare`, the reservation that it moves to. An unreachable
+    instance that was replaced counts on none.
     """
     if instance.condition is Condition.UNREACHABLE_INACTIVE:
         return []

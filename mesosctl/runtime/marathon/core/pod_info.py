@@ -1,9 +1,9 @@
 """Builds the Mesos messages with which Marathon launches an instance of a pod.
 
 A pod runs as a task group, with one task for each container, under Mesos' default executor. The launch queue calls
-`make_executor_info` and `make_task_group` with the `Match` that assigns an offer's resources and ports to the executor
-and to each container. As described in docs/pods.md of the original Marathon, the containers share their executor's
-network and the volumes in its sandbox.
+`make_executor_info` and `make_task_group` with a `Match`, which divides an offer's resources and ports into
+`allocations`. The first allocation is the executor's, and each container has one of the others. As described in
+docs/pods.md of the original Marathon, the containers share their executor's network and the volumes in its sandbox.
 """
 
 from __future__ import annotations
@@ -162,7 +162,8 @@ def _make_command(container: PodContainer, variables: Environment, user: str | N
     """Return a container's command, with its artifacts, environment and user."""
     command = make_command_info(container.exec.command) if container.exec else CommandInfo(shell=False)
     if container.image is not None and container.exec is not None and not container.exec.overrideEntrypoint:
-        # The command does not replace the image's entrypoint, but supplies its arguments.
+        # The command must not replace the image's entrypoint. Without a `value`, it only supplies the entrypoint's
+        # arguments. A shell command keeps its value.
         command = _replace(command, value=command.value if command.shell else None)
     return _replace(
         command,
@@ -203,12 +204,13 @@ def _make_container_info(pod: Pod, container: PodContainer, secrets: SecretValue
         type=ContainerInfo.Type.MESOS,
         volumes=tuple(volumes),
         mesos=ContainerInfo.MesosInfo(mesos_image) if mesos_image else None,
-        # Mesos takes limits only from tasks with cgroups of their own, and all tasks of a group must agree.
+        # Mesos accepts limits only from tasks with cgroups of their own, and all tasks of a group must agree on that.
         linux_info=LinuxInfo(share_cgroups=False) if any(member.resourceLimits for member in pod.containers) else None,
     )
 
 
 def _make_check_labels(check: PodHealthCheck | None) -> dict[str, str]:
+    """Return the labels that configure a container's health check on its agent."""
     if check is None:
         return {}
     return make_check_labels(check.http.host if check.http else None)
