@@ -320,8 +320,10 @@ class Marathon:
     def passes_readiness(self, instance: Instance) -> bool:
         """Return False while a deployment waits for the readiness checks of this instance, otherwise True."""
         spec = self._specs.get(instance.app_id)
-        is_new = spec is not None and spec.version == instance.app.version and bool(self.list_deployment_ids(spec.id))
-        return not is_new or self._readiness.has_passed(instance)
+        is_being_deployed = (
+            spec is not None and spec.version == instance.app.version and bool(self.list_deployment_ids(spec.id))
+        )
+        return not is_being_deployed or self._readiness.has_passed(instance)
 
     def is_leaving(self, instance: Instance) -> bool:
         """Return whether the instance's task is being killed, or is about to be."""
@@ -384,11 +386,10 @@ class Marathon:
 
     def set_aside(self) -> list[SetAside]:
         """Return the apps, pods and jobs that Marathon cannot act on, each with the reason."""
-        items = [
-            SetAside("pod" if isinstance(spec, Pod) else "app", spec.id, reason)
-            for spec in self._specs.values()
-            if (reason := self._launcher.set_aside_reason(spec))
-        ]
+        items: list[SetAside] = []
+        for spec in self._specs.values():
+            if reason := self._launcher.set_aside_reason(spec):
+                items.append(SetAside("pod" if isinstance(spec, Pod) else "app", spec.id, reason))
         return [*items, *self.jobs.set_aside()]
 
     def new_instance_id(self, app: RunSpec) -> str:
@@ -589,8 +590,10 @@ class Marathon:
         deployment, old_specs, now = planned.deployment, self._specs, self._clock.now()
         assert deployment.original is self._root
         history: list[tuple[str, HistoryEvent]] = []
-        for overridden in filter(None, map(self._deployments.get, self.find_overridden(deployment, force=force))):
-            message = "deployment cancelled" if planned.returned else "deployment overridden by a newer one"
+        overridden_ids = self.find_overridden(deployment, force=force)
+        is_rollback = bool(planned.returned)
+        for overridden in filter(None, map(self._deployments.get, overridden_ids)):
+            message = "deployment cancelled" if is_rollback else "deployment overridden by a newer one"
             history += history_changes.make_cancel_events(overridden, message, now, by, self._describe_trouble)
             self._deployments.cancel(overridden.id, f"overridden by {deployment.id}")
 
@@ -706,7 +709,8 @@ class Marathon:
             app = self._specs.get(app_id)
             if app is None and not instances:
                 return
-            desired = DesiredState(app, app.instances) if app else DesiredState(instances[0].app, 0, remove=True)
+            # Without a definition, the app has been removed, and its remaining instances must be removed too.
+            desired = DesiredState(app, app.instances) if app else DesiredState(instances[0].app, count=0, remove=True)
         if desired.app.resident:
             desired = _replace(desired, lacks_room=self._lacks_room(desired, instances))
 
@@ -714,17 +718,17 @@ class Marathon:
         if not (result.kill or result.launch):
             self._stop_instance_to_make_room(desired)
 
-        batch = max(_AT_ONCE, len(instances) // _BATCHES_PER_APP)
-        launches = min(result.launch, self._count_room_in_queue(app_id))
-        for instance in result.kill[:batch]:
+        batch_size = max(_AT_ONCE, len(instances) // _BATCHES_PER_APP)
+        launch_count = min(result.launch, self._count_room_in_queue(app_id))
+        for instance in result.kill[:batch_size]:
             if desired.remove:
                 self._lifecycle.stop(instance)
             else:
                 # This keeps an instance that has volumes, and removes any other.
                 self._lifecycle.suspend(instance)
-        self._add_instances(desired, min(launches, batch))
+        self._add_instances(desired, min(launch_count, batch_size))
 
-        if max(len(result.kill), launches) > batch:
+        if max(len(result.kill), launch_count) > batch_size:
             self._queue.add(app_id)
         if result.done:
             self._deployments.on_app_done(app_id)
@@ -850,12 +854,10 @@ class Marathon:
 
     def _ask_about(self, lost: Iterable[Instance]) -> None:
         """Ask the master about unreachable tasks. A master elected after their loss reports their end only if asked."""
-        tasks = [
-            (task.id, instance.agent.id if instance.agent else None)
-            for instance in lost
-            for task in instance.tasks
-            if not task.condition.terminal
-        ]
+        tasks: list[tuple[str, str | None]] = []
+        for instance in lost:
+            agent_id = instance.agent.id if instance.agent else None
+            tasks += [(task.id, agent_id) for task in instance.tasks if not task.condition.terminal]
         if tasks and self._connected:
             self._effects.reconcile(tasks)
 
@@ -872,15 +874,15 @@ class Marathon:
         if self._connected:
             if tasks := self._instances.tasks(least_age):
                 self._effects.reconcile(tasks)
-            self._effects.reconcile(None)
+            self._effects.reconcile(None)  # also ask for all tasks that the master knows, to find unknown ones
 
     def _reconcile_old_tasks(self) -> None:
         """Reconcile the tasks of apps and jobs, except those whose launch may still be on its way to the master.
 
         The master would report such tasks as gone.
         """
-        self._reconcile_tasks(_OVERDUE_SECONDS)
-        self.jobs.reconcile(_OVERDUE_SECONDS)
+        self._reconcile_tasks(least_age=_OVERDUE_SECONDS)
+        self.jobs.reconcile(least_age=_OVERDUE_SECONDS)
 
     def _repeat_every(self, first: float, interval: float, act: Callable[[], None]) -> None:
         """Call `act` after `first` seconds and then every `interval`. After each call, run the reconcile queue."""

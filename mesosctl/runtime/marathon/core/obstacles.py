@@ -74,8 +74,8 @@ def find_obstacle(
     resources, and last ports. The step that leaves no agent is the obstacle. `placed` are the agents of the app's other
     instances.
     """
-    matches = tuple(_count_constraint_matches(app, [refusal.offer.agent for refusal in declined], placed))
-    candidates = [refusal for refusal in declined if Reason.CONSTRAINT not in refusal.reasons]
+    matches = tuple(_count_constraint_matches(app, [declined_offer.offer.agent for declined_offer in declined], placed))
+    candidates = [declined_offer for declined_offer in declined if Reason.CONSTRAINT not in declined_offer.reasons]
     if not candidates:
         return Obstacle(
             "constraint",
@@ -100,7 +100,15 @@ def find_obstacle(
 
 def find_docker_obstacle(declined: Sequence[DeclinedOffer]) -> Obstacle | None:
     """Return the obstacle for the agents on which the instance would fit if their Docker were running, if any."""
-    hosts = tuple(sorted({refusal.offer.agent.host for refusal in declined if refusal.reasons == (Reason.DOCKER,)}))
+    hosts = tuple(
+        sorted(
+            {
+                declined_offer.offer.agent.host
+                for declined_offer in declined
+                if declined_offer.reasons == (Reason.DOCKER,)
+            }
+        )
+    )
     if not hosts:
         return None
     others = f" and {len(hosts) - _SHOWN_HOSTS} more" if len(hosts) > _SHOWN_HOSTS else ""
@@ -113,13 +121,13 @@ def _describe_shortages(shortages: Sequence[Shortage], *, is_constrained: bool) 
 
     `is_constrained` tells whether the app's constraints have ruled out other agents.
     """
-    offer = "offer that meets its constraints" if is_constrained else "offer"
+    offer_phrase = "offer that meets its constraints" if is_constrained else "offer"
     lacking = [shortage for shortage in shortages if shortage.largest_offer < shortage.needed]
     needs = " and ".join(map(_format_amount, lacking or shortages))
     if not lacking:  # each resource is on offer, but on different agents
-        return f"needs {needs}; no single {offer} has everything it needs"
+        return f"needs {needs}; no single {offer_phrase} has everything it needs"
     largest = " and ".join(f"{shortage.largest_offer:.10g}" for shortage in lacking)
-    return f"needs {needs}; the largest {offer} has {largest}"
+    return f"needs {needs}; the largest {offer_phrase} has {largest}"
 
 
 def _describe_missing_ports(app: RunSpec) -> str:
@@ -132,7 +140,10 @@ def make_no_room_obstacle(host: str, shortages: Sequence[Shortage] = (), ports: 
 
     If neither is given, the agent has made no offer at all.
     """
-    reasons = [f"it needs another {_format_amount(short)}, with {short.largest_offer:.10g} free" for short in shortages]
+    reasons = [
+        f"it needs another {_format_amount(shortage)}, with {shortage.largest_offer:.10g} free"
+        for shortage in shortages
+    ]
     reasons += (f"port {port} is not on offer" if port else "no port is free" for port in dict.fromkeys(ports))
     message = f"no room on {host}, which has its volume: {'; '.join(reasons) or 'that agent is full, drained or down'}"
     fix = f"request less, or make room on {host}; see: mesosctl nodes"
@@ -159,8 +170,9 @@ def _count_constraint_matches(
     for constraint in app.constraints:
         field = constraint.fieldName
         taken = count_taken_values(constraint, placed)  # counted once, not for each agent
-        met = sum(allows(constraint, get_field_value(agent, field), taken) for agent in agents)
-        yield ConstraintMatch(tuple(filter(None, (field, constraint.operator, constraint.value))), met)
+        matching_agent_count = sum(allows(constraint, get_field_value(agent, field), taken) for agent in agents)
+        constraint_words = tuple(filter(None, (field, constraint.operator, constraint.value)))
+        yield ConstraintMatch(constraint_words, matching_agent_count)
 
 
 def _describe_slow_constraint(app: RunSpec, declined: Sequence[DeclinedOffer]) -> str | None:
@@ -176,17 +188,17 @@ def _describe_slow_constraint(app: RunSpec, declined: Sequence[DeclinedOffer]) -
     return None
 
 
-def _describe_unmet_constraints(matches: Sequence[ConstraintMatch], agents: int) -> str:
+def _describe_unmet_constraints(matches: Sequence[ConstraintMatch], agent_count: int) -> str:
     """Return a message about the constraints that together rule out all `agent_count` agents.
 
     Each of `matches` is a constraint, with the number of agents that meet it.
     """
     met_by_none = [match for match in matches if not match.agents]
-    unmet = met_by_none or [match for match in matches if match.agents < agents]
+    unmet = met_by_none or [match for match in matches if match.agents < agent_count]
     # If every agent meets every constraint, only the implicit constraint on the region can have ruled them out.
     if not unmet:
         return "the agents are in a different region from the master; a constraint on @region allows that"
-    total = "1 agent" if agents == 1 else f"{agents} agents"
+    total = "1 agent" if agent_count == 1 else f"{agent_count} agents"
     counts = ", ".join(f"{':'.join(match.constraint)} matches {match.agents} of {total}" for match in unmet)
     return f"no agent meets all constraints: {counts}" if len(unmet) > 1 else f"the constraint {counts}"
 
@@ -194,9 +206,9 @@ def _describe_unmet_constraints(matches: Sequence[ConstraintMatch], agents: int)
 def _find_shortages(app: RunSpec, declined: Sequence[DeclinedOffer], roles: Collection[str]) -> Iterator[Shortage]:
     """Yield each resource of which some offer had too little, with the amount needed and the largest on offer."""
     for reason, name in _SCALARS.items():
-        if any(reason in refusal.reasons for refusal in declined):
+        if any(reason in declined_offer.reasons for declined_offer in declined):
             needed = sum(getattr(demand, name) for demand in list_demands(app))
             if reason is Reason.DISK:
                 needed += sum(volume.size for _, volume in persistent_volumes(app))
-            largest_offer = max(refusal.offer.pool.total(name, roles) for refusal in declined)
+            largest_offer = max(declined_offer.offer.pool.total(name, roles) for declined_offer in declined)
             yield Shortage(name, round(needed, 3), largest_offer)

@@ -148,9 +148,8 @@ class Matcher:
         roles = self.roles(app)
         if not pool.has_any_for(roles):
             reasons.add(Reason.ROLE)
-        if not self._is_region_allowed(app, remaining.agent) or not meets_constraints(
-            app.constraints, remaining.agent, placed
-        ):
+        is_region_allowed = self._is_region_allowed(app, remaining.agent)
+        if not is_region_allowed or not meets_constraints(app.constraints, remaining.agent, placed):
             reasons.add(Reason.CONSTRAINT)
         if self.maintenance_left(remaining.offer, now):
             reasons.add(Reason.MAINTENANCE)
@@ -170,7 +169,10 @@ class Matcher:
 
     def roles(self, app: RunSpec) -> Collection[str]:
         """Return the roles whose resources a new instance of the app may take."""
-        return (UNRESERVED,) if app.resident else app.acceptedResourceRoles or self._roles
+        if app.resident:
+            # An app with persistent volumes makes its own reservations, from unreserved resources.
+            return (UNRESERVED,)
+        return app.acceptedResourceRoles or self._roles
 
     def _match_reserved(
         self, app: RunSpec, remaining: RemainingOffer, now: float, reservation: Reservation
@@ -201,13 +203,13 @@ class Matcher:
         """
         # Take the host ports of all demands together. The loop below then hands each demand its share.
         app_demands = list_demands(app)
-        taken_ports = pool.take_ports(
-            [port for need in app_demands for port in need.ports if port is not None], roles, self._random
-        )
+        requested_ports = [port for demand in app_demands for port in demand.ports if port is not None]
+        taken_ports = pool.take_ports(requested_ports, roles, self._random)
         if taken_ports is None:
             reasons.add(Reason.PORTS)
-        port_numbers = iter(taken_ports[0] if taken_ports else ())
-        port_pool = ResourcePool(taken_ports[1] if taken_ports else (), reserved=pool.reserved)
+        numbers, port_resources = taken_ports or ([], [])
+        port_numbers = iter(numbers)
+        port_pool = ResourcePool(port_resources, reserved=pool.reserved)
 
         allocations = []
         for demand in app_demands:
@@ -223,9 +225,13 @@ class Matcher:
                     reasons.add(reason)
                 taken += portions or ()
 
+            # This demand's share is the next port numbers, and the resources that hold them.
             host_ports = tuple(None if port is None else next(port_numbers, None) for port in demand.ports)
             demand_ports = port_pool.take_ports([port for port in host_ports if port is not None], roles, self._random)
-            allocations.append(MatchedResources((*taken, *(demand_ports[1] if demand_ports else ())), host_ports))
+            if demand_ports:
+                _, demand_port_resources = demand_ports
+                taken += demand_port_resources
+            allocations.append(MatchedResources(tuple(taken), host_ports))
         return tuple(allocations)
 
     def maintenance_left(self, offer: Offer, now: float) -> float:
@@ -342,8 +348,8 @@ def count_taken_values(constraint: Constraint, placed: PlacedAgents) -> Counter[
     taken: Counter[str | None] = Counter()
     if constraint.operator in _COMPARING:
         counted = placed.counted_by(constraint.operator) if isinstance(placed, Placement) else Counter(placed)
-        for agent, instances in counted.items():
-            taken[get_field_value(agent, constraint.fieldName)] += instances
+        for agent, instance_count in counted.items():
+            taken[get_field_value(agent, constraint.fieldName)] += instance_count
     return taken
 
 

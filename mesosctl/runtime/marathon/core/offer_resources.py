@@ -69,14 +69,12 @@ class ResourcePool:
         With `reserved`, only the dynamically reserved resources are used: the pool then represents one reservation,
         without its volumes.
         """
-        self._parts = [
-            _Part(resource, amount, _get_qualified_name(resource), _get_reserved_role(resource))
-            for resource in resources
-            if resource.revocable is None
-            and _is_dynamically_reserved(resource) is reserved
-            and not _is_volume(resource)
-            if (amount := _get_amount(resource))
-        ]
+        self._parts: list[_Part] = []
+        for resource in resources:
+            if resource.revocable is not None or _is_volume(resource):
+                continue
+            if _is_dynamically_reserved(resource) is reserved and (amount := _get_amount(resource)):
+                self._parts.append(_Part(resource, amount, _get_qualified_name(resource), _get_reserved_role(resource)))
         self.reserved = reserved
         # Statically reserved resources are used first.
         self._parts.sort(key=lambda part: part.role == UNRESERVED)
@@ -104,10 +102,9 @@ class ResourcePool:
 
     def total(self, name: str, roles: Collection[str]) -> float:
         """Return how much of a scalar resource these roles may use."""
-        return (
-            sum(left for index in self._find_parts(name, roles) if isinstance(left := self._parts[index].left, int))
-            / 1000
-        )
+        amounts = (self._parts[index].left for index in self._find_parts(name, roles))
+        thousandths = sum(amount for amount in amounts if isinstance(amount, int))
+        return thousandths / 1000
 
     def take_scalar(self, name: str, amount: float, roles: Collection[str]) -> tuple[Resource, ...] | None:
         """Take an amount of a scalar resource, reserved parts first, and return the portions taken.
@@ -144,10 +141,9 @@ class ResourcePool:
             size = part.left if volume.type == "mount" else min_size
             max_size = volume.maxSize * 1000 if volume.maxSize is not None else size
             if min_size <= size <= min(part.left, max_size):
-                left = part._replace(left=part.left - size)
-                self._parts = [
-                    remainder for remainder in (*self._parts[:index], left, *self._parts[index + 1 :]) if remainder.left
-                ]
+                parts = list(self._parts)
+                parts[index] = part._replace(left=part.left - size)
+                self._parts = [remainder for remainder in parts if remainder.left]
                 return _replace(part.resource, scalar=Value.Scalar(size / 1000))
         return None
 
@@ -160,6 +156,7 @@ class ResourcePool:
         """Yield the indexes of the disks that have the volume's type and meet its constraints and `root`."""
         for index in self._find_parts("disk" if volume.type == "root" else f"disk:{volume.type}", roles):
             path = disk_root(self._parts[index].resource)
+            # A disk's constraints apply to its path. They do not depend on other instances.
             if root in ("", path) and all(allows(constraint, path, ()) for constraint in volume.constraints):
                 yield index
 
@@ -173,7 +170,8 @@ class ResourcePool:
         """
         requested = list(requested)
         fixed = [port for port in requested if port]
-        if len(set(fixed)) < len(fixed):
+        has_duplicates = len(set(fixed)) < len(fixed)
+        if has_duplicates:
             return None
 
         free = {
@@ -185,17 +183,20 @@ class ResourcePool:
             return None
 
         # Each part gives the fixed ports that it has, and then as many random ones as are still needed.
-        missing, chosen = _as_ranges(fixed), list[int]()
+        missing_fixed = _as_ranges(fixed)
+        chosen: list[int] = []
         parts, taken = list(self._parts), []
         for index, available in free.items():
-            left, missing = available - missing, missing - available
-            random_ports = _pick_random_ports(left, len(requested) - len(fixed) - len(chosen), random)
+            left = available - missing_fixed
+            missing_fixed = missing_fixed - available
+            random_count = len(requested) - len(fixed) - len(chosen)
+            random_ports = _pick_random_ports(left, random_count, random)
             chosen += random_ports
             left -= _as_ranges(random_ports)
             parts[index] = parts[index]._replace(left=left)
             if used := available - left:
                 taken.append(_replace(parts[index].resource, ranges=_to_ranges_message(used)))
-        if missing:
+        if missing_fixed:
             return None
 
         self._parts = [part for part in parts if part.left]
@@ -255,11 +256,15 @@ def _as_ranges(ports: Iterable[int]) -> Ranges:
 
 def _pick_random_ports(free: Ranges, count: int, random: Random) -> list[int]:
     """Return up to `count` of the free ports, at random, so that one that was just freed is seldom reused."""
+    # Number the free ports from 0, across all ranges, and draw from these positions. `ends` has the position that
+    # follows each range.
     ends = list(accumulate(end - begin + 1 for begin, end in free.bounds))
     ports = []
     for position in random.sample(range(len(free)), min(count, len(free))):
         index = bisect_right(ends, position)
-        ports.append(free.bounds[index][1] - (ends[index] - 1 - position))
+        _, last_port = free.bounds[index]
+        distance_from_last = ends[index] - 1 - position
+        ports.append(last_port - distance_from_last)
     return ports
 
 
@@ -340,11 +345,10 @@ def make_reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resourc
     Both arguments must be in their reserved form, as `reserve` returns it.
     """
     disks = [_without_volume(volume) for volume in volumes]
-    operations = [
-        _Operation(type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=(*plain, *disks))),
-        _Operation(type=_Operation.Type.CREATE, create=_Operation.Create(tuple(volumes))),
-    ]
-    return operations if volumes else operations[:1]
+    operations = [_Operation(type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=(*plain, *disks)))]
+    if volumes:
+        operations.append(_Operation(type=_Operation.Type.CREATE, create=_Operation.Create(tuple(volumes))))
+    return operations
 
 
 def make_release_operations(resources: Iterable[Resource]) -> Iterator[Offer.Operation]:

@@ -51,7 +51,7 @@ class Placement:
         """Return a copy in which these instances are not counted."""
         rest = Placement(self.present.copy(), self.remaining.copy())
         for instance in instances:
-            rest.count(instance, configuration, -1)
+            rest.count(instance, configuration, change=-1)
         return rest
 
 

@@ -88,9 +88,9 @@ def make_task_group(
     `task_user` is the user for containers if neither they nor the pod specify one.
     """
     pod_ports = _pair_host_ports(pod, match)
-    endpoint_variables = {
-        name: value for endpoint in pod_ports for name, value in _make_endpoint_variables(*endpoint).items()
-    }
+    endpoint_variables: dict[str, str] = {}
+    for endpoint, host_port in pod_ports:
+        endpoint_variables |= _make_endpoint_variables(endpoint, host_port)
 
     for container, allocation in zip(pod.containers, match.allocations[1:], strict=True):
         task_id = instance.make_container_task_id(container.name)
