@@ -303,6 +303,23 @@ def test_an_agent_whose_session_ends(zookeeper: ZooKeeper, path: str, monkeypatc
         asyncio.run(scenario(one, two))
 
 
+def test_watching_a_node_again_adds_no_watcher(zookeeper: ZooKeeper) -> None:
+    """An election lists its candidates several times a minute, and kazoo keeps each watcher until the list changes."""
+
+    async def count_watchers() -> int:
+        session = ZooKeeperSession(parse_zookeeper(zookeeper.url("unused")), TIMEOUT, lambda: None)
+        session.start()
+        try:
+            await eventually_async(lambda: session.connected, WAIT_SECONDS)
+            for _ in range(5):
+                await session.children("/zookeeper", watch=True)
+            return len(session._client._child_watchers["/zookeeper"])
+        finally:
+            await session.close()
+
+    assert asyncio.run(count_watchers()) == 1
+
+
 def test_an_address_is_a_master_for_good() -> None:
     async def scenario() -> None:
         async with detected("localhost:5052") as leader:

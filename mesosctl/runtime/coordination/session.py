@@ -218,7 +218,8 @@ class ZooKeeperSession:
 
     async def children(self, path: str, *, watch: bool = False) -> list[str]:
         """Return the names of the children. Raises NoNodeError."""
-        names: list[str] = await self._wait(self._client.get_children_async(path, watch=self._make_watcher(watch)))
+        watcher = self._on_watch_event if watch else None
+        names: list[str] = await self._wait(self._client.get_children_async(path, watch=watcher))
         return names
 
     async def get(self, path: str) -> tuple[bytes, ZnodeStat]:
@@ -244,7 +245,8 @@ class ZooKeeperSession:
         await self._wait(self._client.set_async(path, value))
 
     async def exists(self, path: str, *, watch: bool = False) -> ZnodeStat | None:
-        return await self._wait(self._client.exists_async(path, watch=self._make_watcher(watch)))
+        watcher = self._on_watch_event if watch else None
+        return await self._wait(self._client.exists_async(path, watch=watcher))
 
     async def create(
         self,
@@ -300,8 +302,10 @@ class ZooKeeperSession:
         results: list[Any] = await self._wait(transaction.commit_async())
         return results
 
-    def _make_watcher(self, watch: bool) -> Callable[[object], None] | None:
-        return (lambda event: self._notify_loop()) if watch else None
+    def _on_watch_event(self, event: object) -> None:
+        # kazoo keeps a node's watchers in a set until one fires. A bound method is stored there only once, however
+        # often the node is watched; a new function for each request would pile up.
+        self._notify_loop()
 
     def _on_state_change(self, state: str) -> None:
         self._notify_loop()
