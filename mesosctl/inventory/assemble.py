@@ -2,10 +2,15 @@
 
 This fills in everything that depends on other keys, such as the masters' quorum, ZooKeeper ids and each host's SSH
 settings. It also adds what this machine has stored in the cluster's state folder: host keys, SSH keys, certificates and
-passwords. An "edition" is a numbered set of defaults for the inventory's keys.
+passwords. Problems are reported to the `SettingsReader`, which knows the line of each key, instead of being raised.
 
-Problems are reported to the `SettingsReader`, which knows the line of each key, instead of being raised. In this
-module, `declared` maps the name of each host to the values that the inventory gives for it.
+Words used here:
+
+- `declared` maps the name of each host to the values that the inventory gives for it.
+- An inventory "has lists" if it gives one list of hosts for each role, instead of the mapping `hosts`.
+- A host's "entry" is the name or address by which the inventory lists it.
+- An "edition" is a numbered set of defaults for the inventory's keys. The key `defaults` holds its number.
+- The "record" is what the cluster's servers store about the cluster. This machine caches a copy.
 """
 
 from __future__ import annotations
@@ -32,6 +37,7 @@ HOST = "{host}"
 """The placeholder for a host's name in the path of a file that differs between hosts, such as its certificate."""
 
 _OPERATORS = ("mesos", "authentication", "operators")
+"""The key that says for which requests people and tools need a credential: "none", "changes" or "all"."""
 
 
 def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader) -> DeclaredCluster:
@@ -58,10 +64,12 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
         for key, host_values in declared.items()
     )
     hosts = _with_stored_keys(hosts, known_hosts)
-    # Hosts behind one gateway get new entries, and the host keys from the cluster record are stored under those.
+    # Hosts that SSH reaches through forwarded ports of one gateway get generated entries. Look up the host keys again,
+    # because the keys from the record are stored under the generated entries.
     hosts = _with_stored_keys(gateways.separate_forwarded_hosts(hosts), known_hosts)
     hosts = host_settings.apply_to_hosts(hosts, declared, values.pop(host_settings.KEY, {}), reader)
-    # The addresses that earlier runs have learned must be applied before certificates are compared.
+    # Earlier commands have stored the address at which the other hosts reach each host (`places`). Apply these
+    # addresses first, since certificates are later compared with them.
     hosts = learned.apply_addresses(hosts, learned.read(ClusterState(folder)).places)
     hosts = _load_certificates(hosts, values.get("mesos", Mesos()).tls, reader)
 
@@ -74,6 +82,8 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
     if omits_edition:
         values["defaults"] = _read_cached_edition(ClusterState(folder))
 
+    # `OWN` lists the sections that a component declares itself (monitoring and ingress). An absent one gets its
+    # defaults.
     component_settings = [values.pop(role, None) or section.model() for role, section in OWN.items()]
     cluster = DeclaredCluster(
         name=name,
@@ -99,10 +109,9 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
 
 
 def _read_cached_edition(state: ClusterState) -> int:
-    """Return the edition of the defaults that this machine last saw on the servers, or the first edition if it saw
-    none.
+    """Return the edition from this machine's copy of the record, or the first edition if there is no copy.
 
-    This is provisional. A command that connects to the servers asks them again.
+    The result is provisional. A command that connects to the servers reads their record again.
     """
     if not state.record.exists():
         return editions.FIRST
@@ -130,6 +139,7 @@ def _pop_declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mappi
         if values.pop(key, None) is not None:
             message = "an inventory has either lists of hosts or `hosts`, not both"
             reader.complain((key,), message, expected=f"the role {role} in the `roles` of these hosts")
+    # Mark all hosts as invalid, so that the later checks do not report consequences of this error.
     reader.invalidate(("hosts", ANY))
     return by_name
 
@@ -150,8 +160,8 @@ def _derive_cluster_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> 
 def _find_state_folder(name: str, path: Path, shared: Ssh, declared: Mapping[str, dict[str, Any]]) -> Path:
     """Return the folder in which this machine keeps the cluster's state.
 
-    If several clusters have this name, choose the folder that knows most of the inventory's hosts. `shared` has the SSH
-    settings for all hosts.
+    If several clusters have this name, choose the folder that knows most of the inventory's hosts. Hosts are compared
+    by their "route", which is the address together with the way that SSH takes to it.
     """
     first, *others = list_folders_named(name)
     if not others:
@@ -180,9 +190,7 @@ def _apply_top_level_no_proxy(proxy: Proxy, no_proxy: NoProxy, reader: SettingsR
 
 
 def _enable_dns_names(cluster: DeclaredCluster) -> DeclaredCluster:
-    """Return the cluster with DNS names turned on for its hosts, if they are enabled and the distribution supports
-    them.
-    """
+    """Return the cluster with its hosts marked to use DNS names, if `names` is enabled and supported."""
     if not (cluster.names.enabled and cluster.can(Capability.NAMES)):
         return cluster
     return replace(cluster, hosts=tuple(replace(host, with_names=True) for host in cluster.hosts))
@@ -191,8 +199,8 @@ def _enable_dns_names(cluster: DeclaredCluster) -> DeclaredCluster:
 def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
     """Return a cluster that has `secure: true` with its certificates, passwords and users.
 
-    The stored ones are used, and new ones are generated for whatever has none. After an error, the cluster is returned
-    without them.
+    They are read from the state folder, where the certificates and passwords are called the "vault". Missing
+    certificates and passwords are generated. After an error, the cluster is returned without any.
     """
     # Imported only when needed, because they load OpenSSL.
     from mesosctl.security import users, vault
@@ -210,6 +218,7 @@ def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> Declare
 
     if not reader.has_value(_OPERATORS):
         cluster = replace(cluster, mesos=_with_operators(cluster.mesos, "all"))
+    # A cluster without hosts, or with a host without roles, is invalid anyway.
     if not cluster.hosts or any(host.roles == frozenset() for host in cluster.hosts):
         return cluster
 
@@ -223,13 +232,13 @@ def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> Declare
 
 
 def _with_operators(mesos: Mesos, who: str) -> Mesos:
-    """Return the settings with `mesos.authentication.operators` set to `who`, if there is any authentication."""
+    """Return the settings with a new value for `mesos.authentication.operators`, if there is any authentication."""
     authentication = mesos.authentication
     return replace(mesos, authentication=replace(authentication, operators=who)) if authentication else mesos
 
 
 def _merge_ssh_settings(shared: Ssh, host_values: dict[str, Any], reader: SettingsReader) -> Ssh:
-    """Return a host's SSH settings, which are the `shared` ones with the host's own laid over them.
+    """Return a host's SSH settings, which are those for all hosts, overridden by the host's own.
 
     A user other than root uses sudo, unless the inventory says otherwise.
     """
@@ -263,8 +272,9 @@ def _with_stored_keys(hosts: tuple[Host, ...], stored: KnownHosts) -> tuple[Host
 
 
 def _load_certificates(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader) -> tuple[Host, ...]:
-    """Return the hosts with the certificates and keys that `mesos.tls` names. Only masters, agents and Marathon need
-    them.
+    """Return the hosts with the certificates and keys from the files in `mesos.tls`.
+
+    Only hosts that run a master, an agent or Marathon get them.
     """
     if not tls:
         return hosts
@@ -282,7 +292,7 @@ def _load_certificates(hosts: tuple[Host, ...], tls: Tls | None, reader: Setting
 def _read_pem(name: str, pattern: str, marker: str, host: Host, reader: SettingsReader) -> str | None:
     """Return the content of a host's PEM file, or None if it cannot be read.
 
-    `name` is "certificate" or "key", `pattern` is the path from the inventory, and `marker` is text that the file must
+    `kind` is "certificate" or "key", `pattern` is the path from the inventory, and `marker` is text that the file must
     contain. An unreadable key is reported only if the command needs secrets.
     """
     path = register_file(pattern.replace(HOST, host.name), reader)
@@ -314,7 +324,7 @@ def _complete_mesos_settings(mesos: Mesos, name: str, hosts: tuple[Host, ...], r
 def _number_zookeeper_servers(declared: Mapping[str, dict[str, Any]]) -> dict[str, int]:
     """Return ZooKeeper ids by host name, in the order of the hosts, as a new ensemble would get them.
 
-    A command that connects to the hosts replaces them with the ids that the hosts have recorded.
+    These ids are provisional. A command that connects to the hosts uses the ids that are stored on the hosts.
     """
     members = [name for name, host_values in declared.items() if Role.ZOOKEEPER in host_values.get("roles", ())]
     return {name: number for number, name in enumerate(members, 1)}
@@ -336,6 +346,7 @@ def _read_zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: Settings
                 severity=Severity.WARNING,
             )
 
+    # Some servers have an id. Report each server that has none, and suggest the lowest unused id.
     if any(reader.has_value(("hosts", name, "zookeeper_id")) for name in members):
         used = set(explicit_ids.values())
         for name in members:

@@ -5,7 +5,14 @@ so that the message can show its line. `involved` lists the other keys that the 
 report if one of those keys was already invalid, so that one mistake causes one message.
 
 The "bundled runtime" is mesosctl's own implementation of Mesos and Marathon. Other distributions, such as Apache Mesos
-and its fork Clusterd, lack some of its features, and `cluster.can(...)` says which.
+and its fork Clusterd, lack some of its features, and `cluster.can(...)` says which. `Capability.KNOWN_FLAGS` means that
+mesosctl knows every flag of the distribution, and how the distribution treats it.
+
+A host has up to three addresses. `host.entry` is the name or address by which the inventory lists it, `host.address` is
+where the other hosts reach it, and `host.ssh.address`, if set, is where SSH connects instead of the entry.
+
+An agent's setting comes from `mesos.agent`, or from a section for one host or for a named "set" of hosts.
+`host.origin(...)` returns the path of the key that it comes from.
 """
 
 from __future__ import annotations
@@ -42,7 +49,10 @@ _SYSTEM = (
     "/var",
     "/var/lib",
 )
-"""Directories that the host itself needs. It stops working if only the user of a service can access one of them."""
+"""Directories that the host itself needs.
+
+A service's directory is given to the service's user. Doing that to one of these directories would break the host.
+"""
 _SHARED = ("/boot", "/home", "/opt", "/tmp", "/usr/lib", "/usr/local", "/var/cache", "/var/log", "/var/tmp")
 """Other directories of the operating system, which no service should have to itself."""
 _ONE_HOST_FLAGS = ("advertise_ip", "hostname", "ip", "ip6")
@@ -128,7 +138,7 @@ def _check_host_names(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _check_distinct_addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report hosts with the same address. That is only a warning if their SSH ports differ."""
+    """Report hosts that are listed with the same address. If their SSH ports differ, this is only a warning."""
     seen: dict[str, Host] = {}
     for host in cluster.hosts:
         first = seen.setdefault(host.entry.lower(), host)
@@ -145,9 +155,7 @@ def _check_distinct_addresses(cluster: DeclaredCluster, reader: SettingsReader) 
 
 
 def _check_distinct_ssh_addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report hosts that have different addresses in the cluster, but that SSH would reach at the same address and
-    port.
-    """
+    """Report hosts that are listed with different addresses, but that SSH would reach at the same address and port."""
     seen: dict[tuple[object, ...], Host] = {}
     for host in cluster.hosts:
         ssh = host.ssh
@@ -233,7 +241,11 @@ def _check_missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> No
 
 
 def _check_zookeeper_ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report duplicate ZooKeeper ids, and warn of an even number of ZooKeeper servers."""
+    """Report duplicate ZooKeeper ids, and warn of an even number of ZooKeeper servers.
+
+    An even number of servers tolerates no more failures than one server fewer. Two servers may still be intended, while
+    an ensemble grows from one to three or shrinks back.
+    """
     members = cluster.with_role(Role.ZOOKEEPER)
     ids: dict[int, Host] = {}
     for host in members:
@@ -280,7 +292,7 @@ def _check_zookeeper_client_address(cluster: DeclaredCluster, reader: SettingsRe
 
 
 def _check_master_quorum(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report a quorum that is not a majority of the masters or exceeds their number, and warn of an even number."""
+    """Report a quorum that is no majority of the masters or is too large, and warn of an even number of masters."""
     masters = cluster.with_role(Role.MASTER)
     count, quorum = len(masters), cluster.mesos.quorum
     if not masters:
@@ -380,8 +392,9 @@ def _check_alerts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _list_service_directories(cluster: DeclaredCluster) -> list[tuple[KeyPath, str, Role]]:
-    """Return (key, directory, role) for each directory of a service, except the agents' `work_dir`, which differs by
-    host.
+    """Return (key, directory, role) for each directory of a service.
+
+    The agents' `work_dir` is not included, because it may differ from host to host.
     """
     zookeeper, mesos = cluster.zookeeper, cluster.mesos
     directories = (
@@ -407,7 +420,8 @@ def _check_disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 def _check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report each directory of a service that is set to a directory of the operating system, such as /var.
 
-    That is an error only if it cannot work. Otherwise it is a warning, since a service that runs as root can share one.
+    /proc and /sys are always errors. A vital directory is an error if the service does not run as root, because its
+    user would become the owner. The other cases work, and get only a warning.
     """
     # An SSH user other than root needs access to /home.
     has_non_root_user = any(host.ssh.user != "root" for host in cluster.hosts)
@@ -429,9 +443,7 @@ def _check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) 
 
 
 def _check_per_host_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report flags such as `ip`, which must differ between hosts, if they are set for several masters or agents at
-    once.
-    """
+    """Report a flag that must differ between hosts, such as `ip`, if it is set for several masters or agents."""
     for program, role, flags in (
         ("master", Role.MASTER, cluster.mesos.master.flags),
         ("agent", Role.AGENT, cluster.mesos.agent.flags),
@@ -443,7 +455,7 @@ def _check_per_host_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
                 message = f"every {program} would have the same `{flag}`"
                 reader.complain(("mesos", program, "flags", flag), message, involved=_list_role_keys(cluster.hosts))
 
-    # An entry of `host_settings` may apply to several hosts too.
+    # A section of `host_settings` may also apply to several hosts, if it is for a set.
     key_paths = [host.origin("flags", flag) for host in cluster.hosts for flag in _ONE_HOST_FLAGS if flag in host.flags]
     for path, host_count in Counter(key_paths).items():
         if host_count > 1:
@@ -451,9 +463,7 @@ def _check_per_host_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
 
 
 def _check_clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report a `mesos.prefix` that does not suit Clusterd, and Clusterd's own flags in a cluster that does not run
-    it.
-    """
+    """Report a `mesos.prefix` that does not suit Clusterd, and Clusterd's flags in another distribution."""
     source = cluster.distribution
     if isinstance(source, Clusterd) and cluster.mesos.prefix != source.PREFIX:
         message = f"Clusterd's packages install to {source.PREFIX}"
@@ -484,8 +494,9 @@ def _check_marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
 
 
 def _check_isolators(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
-    """Report unknown names in the agents' flag `isolation`, unless modules may add isolators or the value is in a
-    file.
+    """Report unknown names in the agents' flag `isolation`.
+
+    Nothing is checked if modules may add isolators, or if the flag's value is in a file.
     """
     value = flags.get("isolation", "")
     has_modules = cluster.can(Capability.MODULES) and ("modules" in flags or "modules_dir" in flags)
@@ -587,6 +598,10 @@ def _check_marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) 
 
 
 def _check_group_users(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report `group_users` if `task_user` is missing or too long.
+
+    `group_users` gives each top-level group of apps a Unix account with the name TASK_USER-GROUP.
+    """
     if cluster.hardening.group_users and not 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER:
         expected = f"a hardening.task_user of at most {LONGEST_TASK_USER} characters"
         reader.complain(("hardening", "group_users"), "the accounts are named after task_user", expected=expected)
@@ -610,6 +625,7 @@ def _check_container_proxy(cluster: DeclaredCluster, reader: SettingsReader) -> 
 
 
 def _check_registry_logins(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report `docker.logins`, the credentials for Docker registries, if they would be exposed or overridden."""
     if cluster.docker.logins and not cluster.can(Capability.REGISTRY_LOGINS):
         message = "other distributions of Mesos show these logins among the agents' flags"
         reader.complain(("docker", "logins"), message, expected="the bundled runtime")

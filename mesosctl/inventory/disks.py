@@ -23,10 +23,9 @@ def check_disks(
     volatile: Collection[str],
     reader: SettingsReader,
 ) -> None:
-    """Report each disk of an agent that overlaps with another disk or directory on its host, or lacks a size that it
-    needs.
+    """Report each disk of an agent that overlaps with another disk or directory, or lacks a required size.
 
-    `directories` are those of the services. `reserved` are the directories of the operating system, and `volatile` are
+    `directories` are the directories of the services. `reserved` are those of the operating system, and `volatile` are
     those that a reboot empties.
     """
     for host in cluster.with_role(Role.AGENT):
@@ -36,12 +35,16 @@ def check_disks(
         taken |= dict.fromkeys(volatile, "a directory that a reboot empties")
         for index, disk in enumerate(agent.disks):
             for message, expected in _find_disk_problems(disk, taken, reserved):
+                # `origin` is the path of the inventory key from which this host gets its disks.
                 reader.complain((*host.origin("disks"), str(index)), message, expected=expected)
             taken[disk.path] = "another disk"
 
 
 def _find_disk_problems(disk: Disk, taken: dict[str, str], reserved: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Yield (message, what is expected instead) for each problem of a disk. `taken` says what each used path is for."""
+    """Yield (message, what is expected instead) for each problem of a disk.
+
+    `purpose_by_path` has the directories that are already in use on the host.
+    """
     expected = "a directory that only this disk uses, such as /mnt/db"
     if disk.path in reserved:
         yield f"{disk.path} belongs to the operating system", expected

@@ -1,8 +1,11 @@
 """Edits the text of a YAML document, such as an inventory, and keeps its comments, order, quotes and line ends.
 
-An edit is made of "splices", which each replace a range of the text. It also states which values the document must have
-afterwards. The new text is parsed and compared with that. So an anchor or an unforeseen layout can make an edit fail
-with `UnsafeEdit`, but cannot make it change anything else.
+An edit is made of "splices", which each replace a range of the text. The edit also states which values the document
+must have afterwards. The new text is parsed and compared with those values. So an anchor or an unforeseen layout can
+make an edit fail with `UnsafeEdit`, but cannot make it change anything else.
+
+An "entry" is a key with its value. A "mark" is a line and a column, and a node's `mark` is where the node starts.
+"Flow" is YAML's style with brackets and braces, and `format_flow` writes any value in that style.
 """
 
 from __future__ import annotations
@@ -63,14 +66,12 @@ class Document:
         return node
 
     def value(self, path: KeyPath) -> Any:
-        """Return the value at a path as dictionaries, lists and strings. Return None for `null` and for a missing
-        key.
-        """
+        """Return the value at a path as dictionaries, lists and strings, or None for `null` and for a missing key."""
         node = self.node(path)
         return _to_plain_value(node) if node else None
 
     def items(self, path: KeyPath) -> list[str]:
-        """Return the items of the list at a path. It may also be written as one string, with commas or spaces."""
+        """Return the items of the list at a path. The list may also be written as one string, with commas or spaces."""
         return _split_items(self.value(path))
 
     def line_numbers(self, path: KeyPath) -> range:
@@ -79,6 +80,7 @@ class Document:
         last = key.line
         for number in range(key.line + 1, len(self._line_starts) + 1):
             line = self._text[self._line_start(number) : self._line_start(number + 1)]
+            # The value ends before the first line that is indented no more than the key.
             if line.strip() and len(line) - len(line.lstrip()) < key.column:
                 break
             if line.strip():
@@ -94,14 +96,15 @@ class Document:
         if not isinstance(node, nodes.Scalar):
             raise UnsafeEdit
         start, end = self._offset(node.mark), self._offset(node.end)
+        # An empty value has no space after its colon yet.
         gap = " " if start == end else ""
         return self._apply_splices([_Splice(start, end, gap + (written or value))], {path: value})
 
     def with_key(self, path: KeyPath, value: Any, written: str, *, line: int = 0) -> Document:
         """Return the document with a new key, whose `value` has the YAML text `written`.
 
-        The key is inserted at `line`, or by default before the other keys of its mapping. In braces it always comes
-        first.
+        The key is inserted at `line`, or by default before the other keys of its mapping. In a mapping that is written
+        in braces, the new key always comes first.
         """
         mapping = self.node(path[:-1])
         if not isinstance(mapping, nodes.Mapping):
@@ -128,6 +131,7 @@ class Document:
 
         is_only_key = len(self.value(path[:-1])) == 1
         changes = {path[:-1]: {}} if is_only_key else {path: _REMOVED}
+        # An entry in braces is removed like an item of a list, together with its comma.
         return self._apply_splices([self._splice_item(start, end, [], is_text=False)], changes)
 
     def with_sibling(
@@ -206,11 +210,10 @@ class Document:
         return splices
 
     def _splice_item(self, start: int, end: int, written: Sequence[str], *, is_text: bool) -> _Splice:
-        """Return the splice that replaces the list item from `start` to `end` by the YAML texts in `written`, or
-        removes it.
+        """Return the splice that replaces the list item from `start` to `end` by the YAML texts in `written`.
 
-        A comment after the item stays with the first replacement. `is_text` says that the list is written as one
-        string.
+        If `written` is empty, the item is removed. A comment after the item stays with the first replacement. `is_text`
+        says that the list is written as one string.
         """
         line_start = self._text.rfind("\n", 0, start) + 1
         line_end = self._text.find("\n", end) + 1 or len(self._text)
@@ -237,8 +240,9 @@ class Document:
         return _Splice(line_start + len(re.sub(r"(?<=\S)[ \t]*,?[ \t]*$", "", before)), end, "")
 
     def _splice_to_empty_list(self, path: KeyPath) -> list[_Splice]:
-        """Return the splices that remove all items of a list. It is then written `[]`, because `null` may mean
-        something else.
+        """Return the splices that remove all items of a list.
+
+        The empty list is written `[]`, because a key without a value is `null`, which may mean something else.
         """
         node = self.node(path)
         if isinstance(node, nodes.Scalar):
@@ -247,6 +251,7 @@ class Document:
 
         splices = self._splice_items(path, lambda item: [])
         colon = self._text.index(":", self._offset(self._find_key_node(path).end)) + 1
+        # Spaces, comments and an anchor may stand between the colon and the opening bracket.
         is_flow = re.match(r"(\s|#.*|&\S+)*\[", self._text[colon:])
         return splices if is_flow else [*splices, _Splice(colon, colon, " []")]
 
@@ -277,6 +282,7 @@ class Document:
         `changes` has the new value for each path, or `_REMOVED`.
         """
         text = self._text
+        # Start at the end of the text, so that the offsets of the remaining splices stay valid.
         for splice in sorted(splices, reverse=True):
             text = text[: splice.start] + splice.text + text[splice.end :]
         edited = Document(self._bom + text.encode())
@@ -326,6 +332,7 @@ _REMOVED = object()
 
 
 def _give_up(mark: nodes.Mark, message: str) -> None:
+    """Handle a problem that the YAML parser reports."""
     raise UnsafeEdit
 
 

@@ -3,9 +3,14 @@
 The functions `with_…` and `without_…` return the new content, and `write` saves it. They raise RefusedError, with
 instructions for editing by hand, if the file cannot be edited safely or would no longer be a valid cluster.
 
-An inventory gives its hosts either in lists by role, such as `masters: [10.0.0.11]`, or in the mapping `hosts`. It may
-also have `host_settings`, whose entries are for one host or for a named "set" of hosts. The edits keep the form that
-the file has.
+An inventory gives its hosts either in lists by role, such as `masters: [10.0.0.11]` (`origins.has_lists`), or in the
+mapping `hosts`. The edits keep the form that the file has. Words used here:
+
+- A "list entry" is one host in a list. It has an address, and may have a name, an SSH user and an SSH port.
+  `host.entry` is only the address by which the inventory lists a host.
+- `host_settings` is an optional mapping of further settings. Each of its "sections" is either for one host, or for a
+  named "set" of hosts, which the section lists under `hosts`.
+- The "record" is what the cluster's servers store about the cluster. A `Member` is a host as the record describes it.
 """
 
 from __future__ import annotations
@@ -36,6 +41,7 @@ from mesosctl.support.atomic_files import replacing
 from mesosctl.support.text import decode_text, detect_utf16
 
 _NAME_KEYS = ("name", "cluster")
+"""The two keys under which an inventory may give the cluster's name."""
 _SCHEMES = ("http", "https", "ftp")
 _KEY_FILE = ("key", "passphrase", "config")
 """The keys of `ssh` that say which key file and SSH configuration to use."""
@@ -81,8 +87,9 @@ def with_successor(
 ) -> bytes:
     """Return the inventory with a host named `new`, at `address`, that has the roles and settings of the host `old`.
 
-    With `keep`, the new host is added after the old one. Otherwise it replaces it. It gets `zookeeper_id` if the old
-    host has that key. In lists, `user` and `port` replace the old host's SSH user and port.
+    With `keep`, the new host is added after the old host. Otherwise the old host is removed. The new host gets
+    `zookeeper_id` only if the old host has that key. In an inventory with lists, `user` and `port` replace the old
+    host's SSH user and port.
     """
     data = read(path) if data is None else data
     cluster = _parse_cluster(path, data)
@@ -117,10 +124,10 @@ def with_successor(
 
 
 def with_member(path: Path, data: bytes, member: Member, peer: Host | None = None) -> bytes:
-    """Return the inventory with a deleted host put back, from what the cluster record says about it.
+    """Return the inventory with a deleted host put back, from what the record says about it.
 
-    The record, which the servers keep, has no SSH keys or passwords, and may have the account of a colleague. So the
-    host gets the SSH user and credentials of `peer`, another host of the inventory.
+    The record has no private SSH keys or passwords, and its SSH user may be that of a colleague. So the host gets the
+    SSH user and credentials of `peer`, another host of the inventory.
     """
     cluster, document, settings = _parse_cluster(path, data), Document(data), dict(member.settings)
     if peer and peer.ssh.user != member.user:
@@ -128,7 +135,8 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
 
     with _refusing_unsafe_edits(path, f"put {member.name} back into it, and run this again"):
         if not cluster.origins.has_lists:
-            # This address is the one from `host_settings`, which still has it.
+            # The recorded setting `address` came from `host_settings`, and is still there. It must not replace the
+            # address by which `hosts` lists the host.
             settings.pop("address", None)
             if ssh := _copy_ssh_login(document, peer, cluster) | settings.get("ssh", {}):
                 settings["ssh"] = ssh
@@ -141,7 +149,8 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
         settings.pop("zookeeper_id", None)
         name = None if member.name == name_of(member.address) else member.name
         list_entry = HostEntry(member.address, port=int(ssh.get("port", 0)) or None)
-        # The host is one of several behind the same address.
+        # A host with its own SSH address is one of several behind a gateway. List it by the gateway's address and port,
+        # with an explicit name.
         if "address" in ssh:
             name, list_entry = member.name, host_entry.parse(ssh["address"])
         item = host_entry.format_entry(list_entry._replace(name=name, user=ssh.get("user")))
@@ -155,7 +164,7 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
         if settings and document.value((host_settings.KEY,)):
             document = document.with_key((host_settings.KEY, member.name), settings, format_flow(settings))
         elif settings:
-            # The key has been empty since the host was deleted.
+            # `host_settings` is missing, or has been empty since the host was deleted. Write it anew at the end.
             if document.node((host_settings.KEY,)):
                 document = document.without_key((host_settings.KEY,))
             settings_by_host = {member.name: settings}
@@ -232,8 +241,9 @@ def with_name(path: Path, data: bytes, name: str) -> bytes:
 
 
 def with_edition(path: Path, data: bytes, number: int) -> bytes:
-    """Return the inventory with `defaults` set to this edition, unless it is already set. The key goes below the
-    name.
+    """Return the inventory with the key `defaults` set to `number`, unless the key already has a value.
+
+    The number selects an "edition" of the default settings. A missing key is added below the cluster's name.
     """
     with _refusing_unsafe_edits(path, f"write `defaults: {number}` into it"):
         document = Document(data)
@@ -247,14 +257,13 @@ def with_edition(path: Path, data: bytes, number: int) -> bytes:
 
 
 def with_proxy(path: Path, url: ProxyUrl) -> bytes:
-    """Return the inventory with the proxy for every scheme set to this URL. Credentials and all other settings are
-    kept.
-    """
+    """Return the inventory with this URL as the proxy for every scheme. Credentials and other settings are kept."""
     with _refusing_unsafe_edits(path, f"write {url} below `proxy`, then run: mesosctl proxy set"):
         document = Document(read(path))
         if not document.node(("proxy",)):
             return document.with_key(("proxy",), str(url), _format_url(str(url)), line=document.end_line).data
 
+        # Find the schemes that already have a URL. The key of a scheme may have several spellings.
         words = (word for key in _SCHEMES for word in (key, *PROXY.keys[key].synonyms))
         schemes: list[KeyPath] = [("proxy", word) for word in words if document.value(("proxy", word))]
         # `proxy` is a mapping that has no URL yet.
@@ -263,6 +272,8 @@ def with_proxy(path: Path, url: ProxyUrl) -> bytes:
                 document = document.with_key(("proxy", scheme), str(url), _format_url(str(url)))
             return document.data
 
+        # Replace each URL, but keep its `user:password@`. If no scheme has a URL, the value of `proxy` itself is the
+        # URL.
         for key in schemes or [("proxy",)]:
             credentials = re.match(r".*@", str(document.value(key)).split("://", 1)[-1])
             address = str(url).replace("://", f"://{credentials[0] if credentials else ''}", 1)
@@ -331,27 +342,27 @@ def _find_role_lists(document: Document) -> list[KeyPath]:
 
 
 def _find_set_lists(document: Document) -> list[KeyPath]:
-    """Return the path of `hosts` in each entry of `host_settings`. Only the entries that are sets have that key."""
+    """Return the path of `hosts` in each section of `host_settings`. The key exists only in the sections for sets."""
     return [(host_settings.KEY, name, "hosts") for name in document.value((host_settings.KEY,)) or ()]
 
 
 def _find_own_entries(document: Document, host: Host) -> list[KeyPath]:
-    """Return the paths of the entries of `host_settings` that are named after the host, and are not sets."""
+    """Return the paths of the sections of `host_settings` that are named after the host, and are not sets."""
     entries = ((host_settings.KEY, word) for word in dict.fromkeys((host.name, host.entry)))
     return [entry for entry in entries if document.node(entry) and document.value((*entry, "hosts")) is None]
 
 
 def _with_copy_of_settings(document: Document, entry: KeyPath, word: str, *, keep: bool) -> Document:
-    """Copy an entry of `host_settings`, except for its `address`, to the key `word`. Without `keep`, remove the
-    original.
-    """
+    """Copy a section of `host_settings` to `new_key`, except for its `address`. Without `keep`, remove the original."""
     settings = {key: value for key, value in document.value(entry).items() if key != "address"}
 
+    # The section has only an address, so there is nothing to copy.
     if document.node((*entry, "address")) and not settings:
         return document if keep else document.without_key(entry)
 
     def without_address(text: str) -> str:
         text = "".join(_drop_key_lines(text.splitlines(keepends=True), "address"))
+        # In a mapping in braces, remove `address: …` with the comma after it or before it.
         pair = r"""address:\s*["']?[0-9a-fA-F.:]+["']?"""
         return re.sub(rf"(?<=[{{, ]){pair}\s*,\s*|,\s*{pair}(?=\s*}})", "", text, count=1)
 
@@ -359,8 +370,9 @@ def _with_copy_of_settings(document: Document, entry: KeyPath, word: str, *, kee
 
 
 def _make_host_replacer(host: Host, replacement: ItemChange) -> ItemChange:
-    """Return a change for lists that applies `replacement` to this host's entry. A range that contains the host is
-    split.
+    """Return a function for list items that applies `replacement` to this host's entry, and keeps other entries.
+
+    An item may be a range of hosts. A range that contains this host is split.
     """
 
     def change(entry: str) -> Sequence[str]:
@@ -378,8 +390,9 @@ def _refers_to(item: str, host: Host) -> bool:
 def _preserve_host_names(document: Document, before: DeclaredCluster, *, leaving: str) -> Document:
     """Write explicit names into the lists for the hosts whose derived names the edit would change.
 
-    A derived name depends on how many hosts are behind the same address. `before` is the cluster before the edit, and
-    `leaving` is the name of the host that the edit removes, if any.
+    A host without an explicit name is named after its address, and that name also depends on how many hosts share the
+    address. `before` is the cluster before the edit, and `leaving` is the name of the host that the edit removes, if
+    any.
     """
     after = read_bytes(document.data, before.path, require_secrets=False).cluster
     if not (after and before.origins.has_lists):
@@ -399,7 +412,7 @@ def _preserve_host_names(document: Document, before: DeclaredCluster, *, leaving
 
 
 def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_id: int, *, keep: bool) -> Document:
-    """Copy the entry `old` of `hosts` for a new host. Without `keep`, remove the original.
+    """Copy the host `old` in the mapping `hosts` for a new host. Without `keep`, remove the original.
 
     The copy gets the new address and ZooKeeper id, and lacks the old machine's `host_keys`.
     """
@@ -418,9 +431,7 @@ def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_i
 
 
 def _drop_key_lines(lines: list[str], key: str) -> Iterator[str]:
-    """Yield the lines of a host's entry, except those of `key` and its value. This finds only a key that begins a
-    line.
-    """
+    """Yield the lines of YAML, except those of `key` and its value. Only a key that begins a line is found."""
     key_indent = None
     for line in lines:
         text = line.lstrip()
@@ -435,9 +446,7 @@ def _drop_key_lines(lines: list[str], key: str) -> Iterator[str]:
 
 
 def _validate_edit(before: DeclaredCluster, data: bytes) -> bytes:
-    """Return the edited content unchanged, or raise RefusedError if it is not a valid cluster or renumbers
-    ZooKeeper.
-    """
+    """Return `data`, or raise RefusedError if it is no valid cluster or changes the id of a ZooKeeper server."""
     loaded = read_bytes(data, before.path, require_secrets=False)
     if loaded.cluster is None:
         problems = "; ".join(problem.message for problem in loaded.errors)

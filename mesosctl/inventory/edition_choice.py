@@ -1,8 +1,11 @@
 """Chooses the edition of the defaults for an inventory that has lists of hosts and no `defaults` key.
 
-An edition is a numbered set of default settings (see `editions`). A new cluster gets the latest one, which is then
-written into the inventory. An existing cluster keeps the one that its servers have recorded, so that neither a newer
-mesosctl nor an older checkout of the inventory changes its behaviour.
+An edition is a numbered set of default settings (see `editions`), and `cluster.defaults` is its number. A new cluster
+gets the latest edition, which is then written into the inventory. An existing cluster keeps the edition in its
+"record", which its servers store and this machine caches. So neither a newer mesosctl nor an older checkout of the
+inventory changes the cluster's behaviour.
+
+`facts` are what each host has reported about itself.
 """
 
 from __future__ import annotations
@@ -20,9 +23,9 @@ from mesosctl.tasks.record import edition
 
 
 def is_undecided(cluster: DeclaredCluster) -> bool:
-    """Return whether the edition depends on whether the cluster is new, which only all hosts together can tell.
+    """Return whether the edition cannot be known until the hosts have been asked whether the cluster is new.
 
-    That is so if the inventory names no edition, and this machine has never seen the cluster.
+    That is the case if the inventory names no edition, and this machine has no copy of the cluster's record.
     """
     return cluster.origins.omits_edition and not ClusterState(cluster.state_dir).record.exists()
 
@@ -58,8 +61,9 @@ def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """
     number = cluster.defaults or FIRST
 
-    # An inventory that still lacks its name is that of a first run which was killed. Any other inventory of an
-    # existing cluster may be an old checkout, which stays unchanged so that it can be updated without a conflict.
+    # Write only after the cluster's first run: no host was part of a cluster before it, or it was killed before it
+    # could write the cluster's name into the inventory. Any other inventory may be an old checkout, which stays
+    # unchanged so that it can be updated without a conflict.
     is_first_run = cluster.origins.is_unnamed or all(map(edition.is_blank, facts.values()))
     lacks_edition = cluster.origins.omits_edition and number != FIRST
     if not (is_first_run and lacks_edition):
