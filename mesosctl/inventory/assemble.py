@@ -103,7 +103,9 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
     )
 
     # Apply the defaults that depend on the cluster as a whole.
-    cluster = _enable_dns_names(editions.without_unsupported_ingress(editions.with_first_edition(cluster, reader)))
+    cluster = editions.with_first_edition(cluster, reader)
+    cluster = editions.without_unsupported_ingress(cluster)
+    cluster = _enable_dns_names(cluster)
     cluster = _apply_security(cluster, reader) if cluster.secure else cluster
     return editions.apply_edition(cluster, cluster.defaults) if cluster.defaults else cluster
 
@@ -157,7 +159,7 @@ def _derive_cluster_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> 
     return derive_provisional_name(path, masters)
 
 
-def _find_state_folder(name: str, path: Path, shared: Ssh, declared: Mapping[str, dict[str, Any]]) -> Path:
+def _find_state_folder(name: str, path: Path, shared_ssh: Ssh, declared: Mapping[str, dict[str, Any]]) -> Path:
     """Return the folder in which this machine keeps the cluster's state.
 
     If several clusters have this name, choose the folder that knows most of the inventory's hosts. Hosts are compared
@@ -170,7 +172,7 @@ def _find_state_folder(name: str, path: Path, shared: Ssh, declared: Mapping[str
 
     routes: set[str] = set()
     for host, host_values in declared.items():
-        ssh = replace(shared, **host_values.get("ssh", {}))
+        ssh = replace(shared_ssh, **host_values.get("ssh", {}))
         routes.add(format_route(host_values.get("address", host), ssh.address, ssh.jump))
     return find_likeliest_folder(name, routes, path).folder
 
@@ -231,19 +233,23 @@ def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> Declare
     return apply_vault(cluster, vault.add_missing_secrets(stored, cluster, cluster.settings(Ingress).domains))
 
 
-def _with_operators(mesos: Mesos, who: str) -> Mesos:
+def _with_operators(mesos: Mesos, protected_requests: str) -> Mesos:
     """Return the settings with a new value for `mesos.authentication.operators`, if there is any authentication."""
     authentication = mesos.authentication
-    return replace(mesos, authentication=replace(authentication, operators=who)) if authentication else mesos
+    return (
+        replace(mesos, authentication=replace(authentication, operators=protected_requests))
+        if authentication
+        else mesos
+    )
 
 
-def _merge_ssh_settings(shared: Ssh, host_values: dict[str, Any], reader: SettingsReader) -> Ssh:
+def _merge_ssh_settings(shared_ssh: Ssh, host_values: dict[str, Any], reader: SettingsReader) -> Ssh:
     """Return a host's SSH settings, which are those for all hosts, overridden by the host's own.
 
     A user other than root uses sudo, unless the inventory says otherwise.
     """
     overrides = host_values.get("ssh", {})
-    ssh = replace(shared, **overrides)
+    ssh = replace(shared_ssh, **overrides)
     if "sudo" in overrides or reader.has_value(("ssh", "sudo")):
         return ssh
     return replace(ssh, sudo=ssh.user != "root")
@@ -289,36 +295,36 @@ def _load_certificates(hosts: tuple[Host, ...], tls: Tls | None, reader: Setting
     return tuple(certified)
 
 
-def _read_pem(name: str, pattern: str, marker: str, host: Host, reader: SettingsReader) -> str | None:
+def _read_pem(kind: str, pattern: str, marker: str, host: Host, reader: SettingsReader) -> str | None:
     """Return the content of a host's PEM file, or None if it cannot be read.
 
     `kind` is "certificate" or "key", `pattern` is the path from the inventory, and `marker` is text that the file must
     contain. An unreadable key is reported only if the command needs secrets.
     """
     path = register_file(pattern.replace(HOST, host.name), reader)
-    key_path = ("mesos", "tls", name)
+    key_path = ("mesos", "tls", kind)
     try:
         content = read_text(path)
     except (OSError, ValueError) as error:
-        if reader.require_secrets or name == "certificate":
+        if reader.require_secrets or kind == "certificate":
             reason = error.strerror if isinstance(error, OSError) else "it is not PEM"
-            reader.complain(key_path, f"the {name} of `{host.name}` cannot be read from {path}: {reason}")
+            reader.complain(key_path, f"the {kind} of `{host.name}` cannot be read from {path}: {reason}")
         return None
 
     if marker not in content:
-        reader.complain(key_path, f"{path} holds no {name}", expected=f"PEM, with {marker}")
-    elif name == "key" and path.stat().st_mode & 0o077:
+        reader.complain(key_path, f"{path} holds no {kind}", expected=f"PEM, with {marker}")
+    elif kind == "key" and path.stat().st_mode & 0o077:
         reader.complain(
             key_path, f"{path} can be read by others", severity=Severity.WARNING, expected=f"chmod 600 {path}"
         )
     return content
 
 
-def _complete_mesos_settings(mesos: Mesos, name: str, hosts: tuple[Host, ...], reader: SettingsReader) -> Mesos:
+def _complete_mesos_settings(mesos: Mesos, cluster_name: str, hosts: tuple[Host, ...], reader: SettingsReader) -> Mesos:
     """Return the Mesos settings with the cluster's name and the masters' quorum, if the inventory does not set them."""
-    masters = sum(host.has(Role.MASTER) for host in hosts)
-    quorum = mesos.quorum if reader.has_value(("mesos", "quorum")) and mesos.quorum else masters // 2 + 1
-    return replace(mesos, cluster=mesos.cluster or name, quorum=quorum)
+    master_count = sum(host.has(Role.MASTER) for host in hosts)
+    quorum = mesos.quorum if reader.has_value(("mesos", "quorum")) and mesos.quorum else master_count // 2 + 1
+    return replace(mesos, cluster=mesos.cluster or cluster_name, quorum=quorum)
 
 
 def _number_zookeeper_servers(declared: Mapping[str, dict[str, Any]]) -> dict[str, int]:

@@ -341,7 +341,8 @@ def _collect_agent_flags(cluster: DeclaredCluster) -> dict[KeyPath, dict[str, st
     sections: dict[KeyPath, dict[str, str]] = {("mesos", "agent"): dict(cluster.mesos.agent.flags)}
     for host in cluster.hosts:
         for flag, value in host.flags.items():
-            sections.setdefault(host.origin("flags", flag)[:-2], {})[flag] = value
+            section = host.origin("flags", flag)[:-2]  # The key's path is (*section, "flags", flag).
+            sections.setdefault(section, {})[flag] = value
     return sections
 
 
@@ -429,8 +430,10 @@ def _check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) 
     work_dirs = [(path, directory, Role.AGENT) for path, directory in _collect_work_dirs(cluster).items()]
 
     for path, directory, role in (*_list_service_directories(cluster), *work_dirs):
-        runs_as_root = cluster.zookeeper.user == "root" if role is Role.ZOOKEEPER else role is not Role.MONITORING
-        service = "mesos" if role is Role.AGENT else path[0]
+        is_root_zookeeper = role is Role.ZOOKEEPER and cluster.zookeeper.user == "root"
+        runs_as_root = is_root_zookeeper or role not in (Role.ZOOKEEPER, Role.MONITORING)
+        top_level_key = path[0]
+        service = "mesos" if role is Role.AGENT else top_level_key
         if directory in (*_SYSTEM, *_SHARED) and cluster.with_role(role):
             parent = "/var/log" if path[-1] == "log_dir" else "/var/lib"
             is_impossible = directory in ("/proc", "/sys") or (directory in vital and not runs_as_root)
@@ -464,9 +467,9 @@ def _check_per_host_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
 
 def _check_clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report a `mesos.prefix` that does not suit Clusterd, and Clusterd's flags in another distribution."""
-    source = cluster.distribution
-    if isinstance(source, Clusterd) and cluster.mesos.prefix != source.PREFIX:
-        message = f"Clusterd's packages install to {source.PREFIX}"
+    distribution = cluster.distribution
+    if isinstance(distribution, Clusterd) and cluster.mesos.prefix != distribution.PREFIX:
+        message = f"Clusterd's packages install to {distribution.PREFIX}"
         reader.complain(("mesos", "prefix"), message, involved=(("distribution",),), expected="no mesos.prefix")
 
     if not cluster.can(Capability.KNOWN_FLAGS):
@@ -489,8 +492,9 @@ def _check_marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
     known = load_marathon_flags()
     for flag in cluster.marathon.flags:
         if flag not in known:
-            place, near = ("marathon", "flags", flag), find_closest_match(flag, known)
-            reader.complain(place, f"Marathon has no flag `{flag}`", involved=(("distribution",),), suggestion=near)
+            path = ("marathon", "flags", flag)
+            near = find_closest_match(flag, known)
+            reader.complain(path, f"Marathon has no flag `{flag}`", involved=(("distribution",),), suggestion=near)
 
 
 def _check_isolators(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
@@ -505,8 +509,8 @@ def _check_isolators(cluster: DeclaredCluster, section: KeyPath, flags: dict[str
     for name in filter(None, (part.strip() for part in value.split(","))):
         if name not in ISOLATORS:
             near = find_closest_match(name, ISOLATORS)
-            place = (*section, "flags", "isolation")
-            reader.complain(place, f"unknown isolator `{name}`", expected=f"for instance {near}" if near else "")
+            path = (*section, "flags", "isolation")
+            reader.complain(path, f"unknown isolator `{name}`", expected=f"for instance {near}" if near else "")
 
 
 def _check_ignored_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -642,8 +646,10 @@ def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> N
     """
     authentication = cluster.mesos.authentication
     principals = authentication.credentials if authentication else {}
+    # With `secure: true`, the principals are generated. They are unknown here if an earlier error has prevented that.
+    are_principals_known = authentication or not cluster.secure
     for admin in cluster.hardening.admin_credentials or ():
-        if admin not in principals and (authentication or not cluster.secure):
+        if admin not in principals and are_principals_known:
             reader.complain(
                 ("hardening", "admin_credentials"),
                 f"there is no credential for `{admin}`",
@@ -653,30 +659,31 @@ def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> N
 
     if not authentication:
         return
-    place = ("mesos", "authentication")
+    section = ("mesos", "authentication")
     for principal, secret in authentication.credentials.items():
         if any(character in '"\\' for character in secret.value or ""):
             message = f"the secret of `{principal}` has a quotation mark or a backslash"
-            reader.complain((*place, "credentials", principal), message)
+            reader.complain((*section, "credentials", principal), message)
 
     for key, named_principal in (("agents", authentication.agents), ("marathon", authentication.marathon)):
         if named_principal and named_principal not in authentication.credentials:
             near = find_closest_match(named_principal, authentication.credentials)
             expected = "a principal of mesos.authentication.credentials"
             reader.complain(
-                (*place, key), f"there is no credential for `{named_principal}`", expected=expected, suggestion=near
+                (*section, key), f"there is no credential for `{named_principal}`", expected=expected, suggestion=near
             )
 
     if authentication.frameworks and not authentication.marathon and cluster.with_role(Role.MARATHON):
         message = "frameworks need a credential, but none is set for Marathon"
-        reader.complain(place, message, involved=((*place, "marathon"), (*place, "frameworks")), expected="marathon: …")
-    if authentication.operators != "none" and not authentication.credentials.keys() - {
-        authentication.agents,
-        authentication.marathon,
-    }:
+        reader.complain(
+            section, message, involved=((*section, "marathon"), (*section, "frameworks")), expected="marathon: …"
+        )
+
+    operator_principals = authentication.credentials.keys() - {authentication.agents, authentication.marathon}
+    if authentication.operators != "none" and not operator_principals:
         message = "operators need a credential, but only those of agents and Marathon are defined"
-        involved = ((*place, "operators"), (*place, "credentials"))
-        reader.complain((*place, "credentials"), message, involved=involved, expected="a principal for operators")
+        involved = ((*section, "operators"), (*section, "credentials"))
+        reader.complain((*section, "credentials"), message, involved=involved, expected="a principal for operators")
 
 
 def _list_role_keys(hosts: tuple[Host, ...]) -> tuple[KeyPath, ...]:

@@ -30,17 +30,19 @@ def check_disks(
     """
     for host in cluster.with_role(Role.AGENT):
         agent = cluster.agent(host)
-        taken = {path: ".".join(key) for key, path, role in directories if host.has(role)}
-        taken |= {agent.work_dir: "the agent's work_dir", cluster.mesos.log_dir: "mesos.log_dir"}
-        taken |= dict.fromkeys(volatile, "a directory that a reboot empties")
+        purpose_by_path = {path: ".".join(key) for key, path, role in directories if host.has(role)}
+        purpose_by_path |= {agent.work_dir: "the agent's work_dir", cluster.mesos.log_dir: "mesos.log_dir"}
+        purpose_by_path |= dict.fromkeys(volatile, "a directory that a reboot empties")
         for index, disk in enumerate(agent.disks):
-            for message, expected in _find_disk_problems(disk, taken, reserved):
+            for message, expected in _find_disk_problems(disk, purpose_by_path, reserved):
                 # `origin` is the path of the inventory key from which this host gets its disks.
                 reader.complain((*host.origin("disks"), str(index)), message, expected=expected)
-            taken[disk.path] = "another disk"
+            purpose_by_path[disk.path] = "another disk"
 
 
-def _find_disk_problems(disk: Disk, taken: dict[str, str], reserved: Collection[str]) -> Iterator[tuple[str, str]]:
+def _find_disk_problems(
+    disk: Disk, purpose_by_path: dict[str, str], reserved: Collection[str]
+) -> Iterator[tuple[str, str]]:
     """Yield (message, what is expected instead) for each problem of a disk.
 
     `purpose_by_path` has the directories that are already in use on the host.
@@ -49,7 +51,7 @@ def _find_disk_problems(disk: Disk, taken: dict[str, str], reserved: Collection[
     if disk.path in reserved:
         yield f"{disk.path} belongs to the operating system", expected
         return
-    for path, purpose in taken.items():
+    for path, purpose in purpose_by_path.items():
         if PurePosixPath(path).is_relative_to(disk.path) or PurePosixPath(disk.path).is_relative_to(path):
             yield f"the disk {disk.path} overlaps with {purpose}, {path}", expected
     if disk.type is DiskType.PATH and disk.size is None:

@@ -76,16 +76,16 @@ class Document:
 
     def line_numbers(self, path: KeyPath) -> range:
         """Return the lines of a key and its value, counted from 1. Comments above the key are not included."""
-        key = self._find_key_node(path).mark
-        last = key.line
-        for number in range(key.line + 1, len(self._line_starts) + 1):
+        key_start = self._find_key_node(path).mark
+        last_line = key_start.line
+        for number in range(key_start.line + 1, len(self._line_starts) + 1):
             line = self._text[self._line_start(number) : self._line_start(number + 1)]
             # The value ends before the first line that is indented no more than the key.
-            if line.strip() and len(line) - len(line.lstrip()) < key.column:
+            if line.strip() and len(line) - len(line.lstrip()) < key_start.column:
                 break
             if line.strip():
-                last = number
-        return range(key.line, last + 1)
+                last_line = number
+        return range(key_start.line, last_line + 1)
 
     def with_value(self, path: KeyPath, value: str, *, written: str = "") -> Document:
         """Return the document with a new scalar value for an existing key.
@@ -162,18 +162,21 @@ class Document:
         The lists are edited together, because one may be an alias of another. Their shared text is then changed only
         once.
         """
-        splices: dict[int, list[_Splice]] = {}
+        splices_by_node: dict[int, list[_Splice]] = {}
         expected = {}
         for path, change in changes.items():
             before = self.items(path)
             after = [new for item in before for new in change(item)]
             if after != before:
                 expected[path] = after
-                if id(self.node(path)) not in splices:
-                    splices[id(self.node(path))] = (
+                node_id = id(self.node(path))  # An alias is the same node as its anchor.
+                if node_id not in splices_by_node:
+                    splices_by_node[node_id] = (
                         self._splice_items(path, change) if after else self._splice_to_empty_list(path)
                     )
-        return self._apply_splices([splice for list_splices in splices.values() for splice in list_splices], expected)
+
+        splices = [splice for list_splices in splices_by_node.values() for splice in list_splices]
+        return self._apply_splices(splices, expected)
 
     def with_last_item(self, key: str, item: str) -> Document:
         """Return the document with an item appended to a top-level list, unless the list already has it.
@@ -225,19 +228,21 @@ class Document:
 
         has_item_per_line = is_alone_in_line and (is_text or "-" in before) and not after.lstrip().startswith(",")
         if has_item_per_line:
-            further_lines = "".join(f"{before}{item}{self._newline}" for item in written[1:])
-            return _Splice(
-                start,
-                line_end,
-                written[0] + after + (further_lines and self._line_end_before(line_end) + further_lines),
-            )
+            first_item, *further_items = written
+            further_lines = "".join(f"{before}{item}{self._newline}" for item in further_items)
+            if further_lines:
+                further_lines = self._line_end_before(line_end) + further_lines
+            return _Splice(start, line_end, first_item + after + further_lines)
         if written:
             return _Splice(start, end, ", ".join(written))
 
-        # Remove the item together with the separator after it, or else with the one before it.
+        # Remove the item together with the separator after it, which is a comma or the spaces before another item.
         if separator := re.match(r"[ \t]*,[ \t]*(?=[^\s#])|[ \t]*,|[ \t]+(?=[^\s#\]])", after):
             return _Splice(start, end + separator.end(), "")
-        return _Splice(line_start + len(re.sub(r"(?<=\S)[ \t]*,?[ \t]*$", "", before)), end, "")
+
+        # No separator follows the item, so remove the one before it.
+        before_without_separator = re.sub(r"(?<=\S)[ \t]*,?[ \t]*$", "", before)
+        return _Splice(line_start + len(before_without_separator), end, "")
 
     def _splice_to_empty_list(self, path: KeyPath) -> list[_Splice]:
         """Return the splices that remove all items of a list.
@@ -250,10 +255,10 @@ class Document:
             return [_Splice(start, end, "[]" + (self._newline if self._text[:end].endswith("\n") else ""))]
 
         splices = self._splice_items(path, lambda item: [])
-        colon = self._text.index(":", self._offset(self._find_key_node(path).end)) + 1
+        after_colon = self._text.index(":", self._offset(self._find_key_node(path).end)) + 1
         # Spaces, comments and an anchor may stand between the colon and the opening bracket.
-        is_flow = re.match(r"(\s|#.*|&\S+)*\[", self._text[colon:])
-        return splices if is_flow else [*splices, _Splice(colon, colon, " []")]
+        is_flow = re.match(r"(\s|#.*|&\S+)*\[", self._text[after_colon:])
+        return splices if is_flow else [*splices, _Splice(after_colon, after_colon, " []")]
 
     def _locate_items(self, path: KeyPath) -> list[tuple[str, int, int]]:
         """Return each item of a list with its start and its end in the text."""

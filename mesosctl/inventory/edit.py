@@ -63,10 +63,10 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
         where = f"in lines {lines[0]} to {lines[-1]}"
 
     with _refusing_unsafe_edits(path, f"delete the host {name} {where}, then bootstrap"):
-        mentions = (*_find_role_lists(document), *_find_set_lists(document))
-        document = document.with_items(dict.fromkeys(mentions, _make_host_replacer(host, lambda entry: [])))
-        for entry_path in _find_own_entries(document, host):
-            document = document.without_key(entry_path)
+        list_paths = (*_find_role_lists(document), *_find_set_lists(document))
+        document = document.with_items(dict.fromkeys(list_paths, _make_host_replacer(host, lambda entry: [])))
+        for section_path in _find_own_entries(document, host):
+            document = document.without_key(section_path)
         if not cluster.origins.has_lists:
             document = document.without_key(("hosts", name))
         document = _preserve_host_names(document, cluster, leaving=name)
@@ -99,8 +99,10 @@ def with_successor(
         entry = host_entry.parse(item)
         # A forwarded SSH port leads only to the old host, so the new one does not inherit it.
         inherited_port = None if host.ssh.address else entry.port
-        login = entry._replace(user=user or entry.user, port=port or inherited_port)
-        return host_entry.format_entry(login._replace(address=address, name=None if new == name_of(address) else new))
+        # A name that follows from the address need not be written.
+        name = None if new == name_of(address) else new
+        new_entry = entry._replace(address=address, name=name, user=user or entry.user, port=port or inherited_port)
+        return host_entry.format_entry(new_entry)
 
     def make_set_member(item: str) -> str:
         """Return the new host's name if `item` is the old host's name, or else the new address."""
@@ -111,12 +113,11 @@ def with_successor(
 
     by_hand = f"write the host {new} with the settings of {old}{'' if keep else ', and delete that'}, then bootstrap"
     with _refusing_unsafe_edits(path, by_hand):
-        changes = dict.fromkeys(_find_role_lists(document), make_item_change(make_list_entry)) | dict.fromkeys(
-            _find_set_lists(document), make_item_change(make_set_member)
-        )
-        document = document.with_items(changes)
-        for entry_path in _find_own_entries(document, host):
-            document = _with_copy_of_settings(document, entry_path, make_set_member(entry_path[-1]), keep=keep)
+        role_list_changes = dict.fromkeys(_find_role_lists(document), make_item_change(make_list_entry))
+        set_list_changes = dict.fromkeys(_find_set_lists(document), make_item_change(make_set_member))
+        document = document.with_items(role_list_changes | set_list_changes)
+        for section_path in _find_own_entries(document, host):
+            document = _with_copy_of_settings(document, section_path, make_set_member(section_path[-1]), keep=keep)
         if not cluster.origins.has_lists:
             document = _with_copy_of_host(document, old, HostEntry(address, new), zookeeper_id, keep=keep)
         document = _preserve_host_names(document, cluster, leaving="" if keep else old)
@@ -264,17 +265,19 @@ def with_proxy(path: Path, url: ProxyUrl) -> bytes:
             return document.with_key(("proxy",), str(url), _format_url(str(url)), line=document.end_line).data
 
         # Find the schemes that already have a URL. The key of a scheme may have several spellings.
-        words = (word for key in _SCHEMES for word in (key, *PROXY.keys[key].synonyms))
-        schemes: list[KeyPath] = [("proxy", word) for word in words if document.value(("proxy", word))]
+        spellings = (spelling for key in _SCHEMES for spelling in (key, *PROXY.keys[key].synonyms))
+        scheme_paths: list[KeyPath] = [
+            ("proxy", spelling) for spelling in spellings if document.value(("proxy", spelling))
+        ]
         # `proxy` is a mapping that has no URL yet.
-        if not schemes and isinstance(document.value(("proxy",)), dict):
+        if not scheme_paths and isinstance(document.value(("proxy",)), dict):
             for scheme in ("https", "http"):
                 document = document.with_key(("proxy", scheme), str(url), _format_url(str(url)))
             return document.data
 
         # Replace each URL, but keep its `user:password@`. If no scheme has a URL, the value of `proxy` itself is the
         # URL.
-        for key in schemes or [("proxy",)]:
+        for key in scheme_paths or [("proxy",)]:
             credentials = re.match(r".*@", str(document.value(key)).split("://", 1)[-1])
             address = str(url).replace("://", f"://{credentials[0] if credentials else ''}", 1)
             document = document.with_value(key, address, written=_format_url(address))
@@ -348,17 +351,17 @@ def _find_set_lists(document: Document) -> list[KeyPath]:
 
 def _find_own_entries(document: Document, host: Host) -> list[KeyPath]:
     """Return the paths of the sections of `host_settings` that are named after the host, and are not sets."""
-    entries = ((host_settings.KEY, word) for word in dict.fromkeys((host.name, host.entry)))
-    return [entry for entry in entries if document.node(entry) and document.value((*entry, "hosts")) is None]
+    sections = ((host_settings.KEY, key) for key in dict.fromkeys((host.name, host.entry)))
+    return [section for section in sections if document.node(section) and document.value((*section, "hosts")) is None]
 
 
-def _with_copy_of_settings(document: Document, entry: KeyPath, word: str, *, keep: bool) -> Document:
+def _with_copy_of_settings(document: Document, section: KeyPath, new_key: str, *, keep: bool) -> Document:
     """Copy a section of `host_settings` to `new_key`, except for its `address`. Without `keep`, remove the original."""
-    settings = {key: value for key, value in document.value(entry).items() if key != "address"}
+    settings = {key: value for key, value in document.value(section).items() if key != "address"}
 
     # The section has only an address, so there is nothing to copy.
-    if document.node((*entry, "address")) and not settings:
-        return document if keep else document.without_key(entry)
+    if document.node((*section, "address")) and not settings:
+        return document if keep else document.without_key(section)
 
     def without_address(text: str) -> str:
         text = "".join(_drop_key_lines(text.splitlines(keepends=True), "address"))
@@ -366,7 +369,7 @@ def _with_copy_of_settings(document: Document, entry: KeyPath, word: str, *, kee
         pair = r"""address:\s*["']?[0-9a-fA-F.:]+["']?"""
         return re.sub(rf"(?<=[{{, ]){pair}\s*,\s*|,\s*{pair}(?=\s*}})", "", text, count=1)
 
-    return document.with_sibling(entry, word, settings, without_address, keep=keep)
+    return document.with_sibling(section, new_key, settings, without_address, keep=keep)
 
 
 def _make_host_replacer(host: Host, replacement: ItemChange) -> ItemChange:
@@ -399,7 +402,10 @@ def _preserve_host_names(document: Document, before: DeclaredCluster, *, leaving
         return document
 
     renamed = (host for host in before.hosts if host.name != leaving and not after.has_host(host.name))
-    names = {host.ssh.address or HostEntry(host.entry, port=host.ssh.port).destination: host.name for host in renamed}
+    names: dict[str, str] = {}
+    for host in renamed:
+        destination = host.ssh.address or HostEntry(host.entry, port=host.ssh.port).destination  # ADDRESS[:PORT]
+        names[destination] = host.name
 
     def with_name(item: str) -> list[str]:
         entry = host_entry.parse(item)

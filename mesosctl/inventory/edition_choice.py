@@ -69,7 +69,7 @@ def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     if not (is_first_run and lacks_edition):
         return ""
 
-    has_edition = f"the cluster has edition {number} of the defaults"
+    announcement = f"the cluster has edition {number} of the defaults"
     with lock_state_folder(ClusterState(cluster.state_dir)):
         try:
             before = edit.read(cluster.path)
@@ -78,5 +78,5 @@ def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
                 return ""
             edit.write(cluster.path, after)
         except (OSError, MesosctlError):
-            return f"{has_edition}. Add `defaults: {number}` to {cluster.path}, which could not be written"
-    return f"{has_edition}; {cluster.path.name} now says so. Commit that line"
+            return f"{announcement}. Add `defaults: {number}` to {cluster.path}, which could not be written"
+    return f"{announcement}; {cluster.path.name} now says so. Commit that line"
