@@ -6,6 +6,9 @@ numbers and booleans inside strings, and a single value instead of a list. It dr
 Parsing has three steps, so that errors are found in the same order as in Mesos. First the fields are converted, in the
 order of their names, into a "draft" of nested dicts. Then all missing required fields are reported together. Finally
 the structs are built from the draft.
+
+`fields` describes the fields of a message class. A `Field` has a `label` (required, optional, repeated or map), a
+`kind` (message, enum, or a scalar type such as int32), and for a message or an enum, its class as `type`.
 """
 
 from __future__ import annotations
@@ -196,7 +199,10 @@ def _convert_number(field: Field, value: Any) -> int | float:
 
 
 def _unquote(field: Field, value: Any, expected: str) -> Any:
-    """Return the JSON number or boolean that a string contains. A value that is not a string is returned as it is."""
+    """Return the JSON value inside a string. A value that is not a string is returned as it is.
+
+    `expected` is "number" or "boolean". Raise DecodeError if the string contains anything else.
+    """
     if not isinstance(value, str):
         return value
     try:

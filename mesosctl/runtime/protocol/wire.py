@@ -37,6 +37,7 @@ import msgspec
 
 T = TypeVar("T")
 
+# The integer types of protobuf. The last annotation of each is its `Kind`.
 Int32 = Annotated[int, msgspec.Meta(ge=-(2**31), le=2**31 - 1), "int32"]
 Int64 = Annotated[int, "int64"]
 UInt32 = Annotated[int, msgspec.Meta(ge=0, le=2**32 - 1), "uint32"]
@@ -95,7 +96,10 @@ def fields(message: type[WireMessage]) -> tuple[Field, ...]:
 
 
 def head(number: int, length: int) -> bytes:
-    """Return the bytes that precede an embedded message in protobuf: the field's tag, and the message's length."""
+    """Return the bytes that precede an embedded message in protobuf: the field's tag, and the message's length.
+
+    The tag is the field's `number`, followed by three bits for the wire type. Type 2 means "length-delimited".
+    """
     return _encode_varint(number << 3 | 2) + _encode_varint(length)
 
 
@@ -122,7 +126,8 @@ def _parse_field(name: str, annotation: Any, required: bool) -> Field:
     elif origin in (Union, types.UnionType):
         value_type = next(option for option in get_args(value_type) if option is not type(None))
 
-    # An integer type such as `UInt32` is itself annotated, and its last annotation is its kind.
+    # An integer type such as `UInt32` is itself annotated, and its last annotation is its kind. If the field is just
+    # such an integer, `Annotated` has merged the two lists, and `metadata` has those annotations already.
     if get_origin(value_type) is Annotated:
         value_type, *metadata = get_args(value_type)
     if metadata:

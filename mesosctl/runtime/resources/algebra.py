@@ -141,8 +141,9 @@ class Resources:
         return self._group_by(lambda kind: kind.role)
 
     def select_checkpointed(self) -> Resources:
-        """Return the dynamic reservations and persistent volumes, which an agent must save on its disk
-        ("checkpoint").
+        """Return the dynamic reservations and persistent volumes.
+
+        An agent must save ("checkpoint") these on its disk, unless they belong to a resource provider.
         """
         return self.filter(lambda kind: kind.provider is None and (kind.dynamic or kind.volume))
 
@@ -205,10 +206,12 @@ class Resources:
         return self.quantities().get(name, 0) / 1000
 
     def ranges(self, name: str) -> Ranges:
+        """Return the union of the ranges of the resource with this name, such as "ports"."""
         parts = (amount for kind, amount in self._amounts.items() if kind.name == name and isinstance(amount, Ranges))
         return sum(parts, Ranges())
 
     def set(self, name: str) -> Items:
+        """Return the union of the sets of the resource with this name."""
         parts = (amount for kind, amount in self._amounts.items() if kind.name == name and isinstance(amount, Items))
         return sum(parts, Items())
 
@@ -222,8 +225,9 @@ class Resources:
         return f"Resources({self})"
 
     def _map_kinds(self, change: Callable[[ResourceKind], ResourceKind]) -> Resources:
-        """Return the resources with each kind replaced by `change(kind)`. Amounts whose kinds become equal are
-        added.
+        """Return the resources with each kind replaced by `change(kind)`.
+
+        Amounts whose kinds become equal are added.
         """
         amounts: dict[ResourceKind, Amount] = {}
         for kind, amount in self._amounts.items():

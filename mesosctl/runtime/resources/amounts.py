@@ -29,7 +29,7 @@ LARGEST = 2**63 / 1000
 def to_thousandths(value: float) -> int:
     """Convert a scalar to whole thousandths, rounding halves away from zero as Mesos does.
 
-    Raise ValueError if it is NaN, or if its magnitude is not below `LARGEST`.
+    Raise ValueError if it is NaN, or if its magnitude is not below `SCALAR_LIMIT`.
     """
     if not abs(value) < LARGEST:
         raise ValueError(f"{value} is not a valid amount")
@@ -52,6 +52,7 @@ class Ranges:
         """Create ranges from pairs of first and last value in any order, joining those that overlap or touch."""
         joined: list[tuple[int, int]] = []
         for begin, end in sorted(bounds):
+            # Extend the previous range if this one overlaps or touches it.
             if joined and begin <= joined[-1][1] + 1:
                 joined[-1] = (joined[-1][0], max(end, joined[-1][1]))
             else:
@@ -144,7 +145,8 @@ def covers(left: Amount, right: Amount) -> bool:
 class Quantities(dict[str, int]):
     """Amounts of scalar resources in thousandths, by name.
 
-    Every amount is above zero, and a missing name means zero. Only `add` and `take` may change an instance.
+    Every amount is above zero, and a missing name means zero. To keep it so, change an instance only with `add` and
+    `take`.
     """
 
     @classmethod

@@ -48,6 +48,7 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
     shared: int | None = None
     """For a shared volume, its size in thousandths. The amount of such a volume counts its copies instead."""
     provider: str | None = None
+    """The id of the resource provider, if the resource does not come from the agent itself."""
 
     @property
     def role(self) -> str | None:
@@ -87,8 +88,9 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
         return reserved_role is None or reserved_role == role or is_below(role, reserved_role)
 
     def quantity(self, amount: Amount) -> int:
-        """Return the size of a scalar in thousandths, or 0 for ranges and sets. Copies of a shared volume count
-        once.
+        """Return the size of a scalar in thousandths, or 0 for ranges and sets.
+
+        The copies of a shared volume count only once.
         """
         if self.shared is not None:
             return self.shared
@@ -160,6 +162,8 @@ def make_message(kind: ResourceKind, amount: Amount, form: Form) -> Resource:
     role: str | None = None
     reservation: Reservation | None = None
     reservations = kind.reservations
+
+    # The older fields can express at most one level of reservation.
     if form is not Form.REFINED and len(reservations) < 2:
         role = kind.role or UNRESERVED
         if kind.dynamic:

@@ -66,6 +66,7 @@ def apply_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Res
 def strip_claims(resources: Resources) -> Resources:
     """Return the resources as they were before they were allocated, reserved dynamically or made into volumes."""
     base = resources.to_unallocated().without_volumes()
+    # Remove the dynamic reservations, one level at a time.
     while reserved := base.select_checkpointed():
         base = base - reserved + reserved.pop_reservation()
     return base
@@ -74,7 +75,8 @@ def strip_claims(resources: Resources) -> Resources:
 def enlarge_to_cover(resources: Resources, held: Resources) -> Resources:
     """Return an agent's resources, enlarged just enough to contain what the resources `held` were made from.
 
-    A MOUNT disk cannot be split, so it gets exactly the size that it has in `held`.
+    `held` are resources in use, which may be allocated, reserved or made into volumes. A MOUNT disk cannot be split, so
+    it gets exactly the size that it has in `held`.
     """
     missing = strip_claims(held) - resources
     resized = {kind for kind, _ in missing.items() if kind.whole}

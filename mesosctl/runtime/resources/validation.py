@@ -173,6 +173,7 @@ def _check_forms_agree(resource: Resource) -> None:
             f"Invalid resource format: 'Resource.reservation.principal' field with '{reservation.principal or ''}'"
             f" does not match the principal '{single.principal or ''}' in 'Resource.reservations'"
         )
+    # Compare the labels of the two forms as text.
     outer = format_labels(reservation.labels) if reservation.labels else "{}"
     stacked = format_labels(single.labels) if single.labels else "{}"
     if outer != stacked:

@@ -15,8 +15,8 @@ from mesosctl.runtime.resources.kinds import ResourceKind
 def without_withheld(resources: Resources, withheld: Withheld) -> Resources:
     """Return the resources without those that the agent withholds.
 
-    Unless everything is withheld, persistent volumes and dynamically reserved ports are kept. Their task cannot run
-    anywhere else, so it should be launched, and report why it fails.
+    Unless everything is withheld, persistent volumes and dynamically reserved ports are kept. The task that owns them
+    cannot run anywhere else. So it is better to launch that task, and let it report why it fails.
     """
     if withheld.everything:
         return Resources()
