@@ -112,7 +112,8 @@ def _convert_map(field: Field, value: Any) -> dict[str, Any]:
         return {}
     if not isinstance(value, dict):
         raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
-    value_field = Field("value", 2, "optional", field.kind, field.type)
+    # Protobuf treats a map as a list of entries, in which the value is field 2.
+    value_field = Field(name="value", number=2, label="optional", kind=field.kind, type=field.type)
     return {key: converted for key in sorted(value) for converted in _convert_values(value_field, value[key])}
 
 

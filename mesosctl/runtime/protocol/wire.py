@@ -91,7 +91,7 @@ class Field:
 def fields(message: type[WireMessage]) -> tuple[Field, ...]:
     """Return the fields of a message in the order of their definition."""
     hints = get_type_hints(message, include_extras=True)
-    required = {f.name for f in msgspec.structs.fields(message) if f.required}
+    required = {field.name for field in msgspec.structs.fields(message) if field.required}
     return tuple(_parse_field(name, hints[name], name in required) for name in message.__struct_fields__)
 
 

@@ -113,9 +113,12 @@ class Resources:
         """Return whether all of `other` is included. An indivisible resource must have exactly the same amount."""
         available = self._amounts
         for kind, amount in other._amounts.items():
-            if kind not in available or (
-                available[kind] != amount if kind.whole else not covers(available[kind], amount)
-            ):
+            if kind not in available:
+                return False
+            if kind.whole:
+                if available[kind] != amount:
+                    return False
+            elif not covers(available[kind], amount):
                 return False
         return True
 
@@ -186,7 +189,7 @@ class Resources:
         amounts: dict[ResourceKind, Amount] = {}
         for kind, amount in self._amounts.items():
             if kind.volume:
-                amount = kind.quantity(amount)
+                amount = kind.quantity(amount)  # for a shared volume, its size instead of the number of copies
                 kind = kinds.without_volume(kind)
             amounts[kind] = plus(amounts[kind], amount) if kind in amounts else amount
         return _wrap_amounts(amounts)

@@ -126,6 +126,7 @@ def split_resource(resource: Resource) -> tuple[ResourceKind, Amount]:
     if resource.scalar is not None:
         amount = to_thousandths(resource.scalar.value)
         if resource.shared is not None:
+            # A shared volume's size belongs to its kind, and its amount is the number of copies.
             shared, amount = amount, 1
     elif resource.ranges is not None:
         amount = Ranges.from_bounds((part.begin, part.end) for part in resource.ranges.range)
@@ -174,14 +175,16 @@ def make_message(kind: ResourceKind, amount: Amount, form: Form) -> Resource:
         reservations = ()
 
     scalar = kind.shared if kind.shared is not None else amount
+    ranges = None
+    if isinstance(amount, Ranges):
+        ranges = Value.Ranges(tuple(Value.Range(*bounds) for bounds in amount.bounds))
+
     return Resource(
         name=kind.name,
         type=kind.type,
         provider_id=ResourceProviderID(kind.provider) if kind.provider is not None else None,
         scalar=Value.Scalar(scalar / 1000) if isinstance(scalar, int) else None,
-        ranges=Value.Ranges(tuple(Value.Range(*bounds) for bounds in amount.bounds))
-        if isinstance(amount, Ranges)
-        else None,
+        ranges=ranges,
         set=Value.Set(amount.names) if isinstance(amount, Items) else None,
         role=role,
         allocation_info=Resource.AllocationInfo(kind.allocated) if kind.allocated is not None else None,
@@ -199,7 +202,8 @@ def format_resource(kind: ResourceKind, amount: Amount) -> str:
     if kind.allocated is not None:
         parts.append(f"(allocated: {kind.allocated})")
     if kind.reservations:
-        parts.append(f"(reservations: [{','.join(f'({_format_reservation(r)})' for r in kind.reservations)}])")
+        reservations = ",".join(f"({_format_reservation(reservation)})" for reservation in kind.reservations)
+        parts.append(f"(reservations: [{reservations}])")
     if kind.disk:
         parts.append(f"[{_format_disk(kind.disk)}]")
     parts.append("{REV}" if kind.revocable else "")
@@ -219,24 +223,22 @@ def _format_reservation(reservation: Reservation) -> str:
 
 
 def format_labels(labels: Labels) -> str:
-    return (
-        "{"
-        + ", ".join(f"{label.key}: {label.value}" if label.value is not None else label.key for label in labels.labels)
-        + "}"
-    )
+    pairs = (f"{label.key}: {label.value}" if label.value is not None else label.key for label in labels.labels)
+    return "{" + ", ".join(pairs) + "}"
 
 
 def _format_disk(disk: Disk) -> str:
     persistence = disk.persistence.id if disk.persistence else None
-    parts = ",".join(part for part in (format_disk_source(disk.source) if disk.source else None, persistence) if part)
+    source = format_disk_source(disk.source) if disk.source else None
+    parts = ",".join(part for part in (source, persistence) if part)
     return f"{parts}:{_format_volume(disk.volume)}" if disk.volume else parts
 
 
 def format_disk_source(source: Disk.Source) -> str:
     if source.id is not None or source.profile is not None:
         return f"{source.type}({source.vendor or ''},{source.id or ''},{source.profile or ''})"
-    place = source.mount or source.path
-    return f"{source.type}:{place.root}" if place and place.root is not None else str(source.type)
+    location = source.mount or source.path
+    return f"{source.type}:{location.root}" if location and location.root is not None else str(source.type)
 
 
 def _format_volume(volume: Volume) -> str:

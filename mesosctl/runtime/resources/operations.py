@@ -121,17 +121,17 @@ def _iter_conversions(operation: Offer.Operation) -> Iterator[Conversion]:
                 yield Conversion(volume, volume.without_volumes(), last_copy=bool(volume.select_shared()))
         case _Type.GROW_VOLUME if operation.grow_volume:
             grow = operation.grow_volume
-            amount = _size_in_thousandths(grow.volume) + _size_in_thousandths(grow.addition)
+            new_size = _size_in_thousandths(grow.volume) + _size_in_thousandths(grow.addition)
             consumed = Resources.from_messages((grow.volume, grow.addition))
-            yield Conversion(consumed, Resources.from_messages((_resize_volume(grow.volume, amount),)))
+            yield Conversion(consumed, Resources.from_messages((_resize_volume(grow.volume, new_size),)))
         case _Type.SHRINK_VOLUME if operation.shrink_volume:
             shrink = operation.shrink_volume
-            amount = _size_in_thousandths(shrink.volume) - to_thousandths(shrink.subtract.value)
+            old_size = _size_in_thousandths(shrink.volume)
+            freed_size = to_thousandths(shrink.subtract.value)
             consumed = Resources.from_messages((shrink.volume,))
-            freed = Resources.from_messages(
-                (_resize_volume(shrink.volume, to_thousandths(shrink.subtract.value)),)
-            ).without_volumes()
-            yield Conversion(consumed, Resources.from_messages((_resize_volume(shrink.volume, amount),)) + freed)
+            freed = Resources.from_messages((_resize_volume(shrink.volume, freed_size),)).without_volumes()
+            shrunk = Resources.from_messages((_resize_volume(shrink.volume, old_size - freed_size),))
+            yield Conversion(consumed, shrunk + freed)
         case _:
             raise ResourcesError("Operation not supported")
 

@@ -114,12 +114,14 @@ def _parse_value(text: str) -> Value:
         raise ResourcesError("Mismatched brackets")
 
     if text.startswith("["):
-        return Value(Value.Type.RANGES, ranges=_parse_ranges([t for t in re.split(r"[\[\]\-,\n]", text) if t]))
+        return Value(
+            Value.Type.RANGES, ranges=_parse_ranges([token for token in re.split(r"[\[\]\-,\n]", text) if token])
+        )
     if "[" in text:
         raise ResourcesError("Unexpected '[' found")
 
     if text.startswith("{"):
-        return Value(Value.Type.SET, set=Value.Set(tuple(t for t in re.split(r"[{},\n]", text) if t)))
+        return Value(Value.Type.SET, set=Value.Set(tuple(token for token in re.split(r"[{},\n]", text) if token)))
     if "{" in text:
         raise ResourcesError("Unexpected '{' found")
 
@@ -136,7 +138,7 @@ def _parse_ranges(tokens: list[str]) -> Value.Ranges:
         if not (_DIGITS.fullmatch(begin) and _DIGITS.fullmatch(end)):
             raise ResourcesError(f"Expecting non-negative integers in '{end}'")
 
-    joined = Ranges.from_bounds((int(b), int(e)) for b, e in zip(tokens[::2], tokens[1::2], strict=True))
+    joined = Ranges.from_bounds((int(first), int(last)) for first, last in zip(tokens[::2], tokens[1::2], strict=True))
     return Value.Ranges(tuple(Value.Range(*bounds) for bounds in joined.bounds))
 
 

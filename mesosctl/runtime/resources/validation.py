@@ -47,12 +47,13 @@ def _check_value(resource: Resource) -> None:
     }
     if resource.type not in values:
         raise ResourcesError("Unsupported resource type")
-    if [kind for kind, value in values.items() if value is not None] != [resource.type]:
+    types_with_value = [value_type for value_type, value in values.items() if value is not None]
+    if types_with_value != [resource.type]:
         raise ResourcesError(f"Invalid {resource.type.lower()} resource")
 
     if resource.scalar is not None:
         value = resource.scalar.value
-        if not abs(value) < LARGEST:
+        if not abs(value) < LARGEST:  # also true for NaN
             raise ResourcesError("Invalid scalar resource")
         if value != 0 and to_thousandths(value) <= 0:
             raise ResourcesError("Invalid scalar resource: value <= 0")
@@ -66,7 +67,7 @@ def _check_ranges(ranges: Value.Ranges) -> None:
     if any(part.begin > part.end for part in ranges.range):
         raise ResourcesError("Invalid ranges resource: begin > end")
     bounds = sorted((part.begin, part.end) for part in ranges.range)
-    if any(later[0] <= earlier[1] for earlier, later in itertools.pairwise(bounds)):
+    if any(next_begin <= end for (_, end), (next_begin, _) in itertools.pairwise(bounds)):
         raise ResourcesError("Invalid ranges resource: overlapping ranges")
 
 
@@ -117,12 +118,12 @@ def _check_stack(stack: tuple[Reservation, ...]) -> None:
         if reservation.role == UNRESERVED:
             raise ResourcesError('Invalid reservation: role "*" cannot be reserved')
 
-    for above, below in itertools.pairwise(stack):
-        if below.type is _TYPES.STATIC:
+    for parent, refinement in itertools.pairwise(stack):
+        if refinement.type is _TYPES.STATIC:
             raise ResourcesError("Invalid refined reservation: A refined reservation cannot be STATIC")
-        if not is_below(below.role or "", above.role or ""):
+        if not is_below(refinement.role or "", parent.role or ""):
             raise ResourcesError(
-                f"Invalid refined reservation: role '{below.role}' is not a refinement of '{above.role}'"
+                f"Invalid refined reservation: role '{refinement.role}' is not a refinement of '{parent.role}'"
             )
 
     if any(reservation.type is _TYPES.UNKNOWN for reservation in stack):
@@ -174,10 +175,10 @@ def _check_forms_agree(resource: Resource) -> None:
             f" does not match the principal '{single.principal or ''}' in 'Resource.reservations'"
         )
     # Compare the labels of the two forms as text.
-    outer = format_labels(reservation.labels) if reservation.labels else "{}"
-    stacked = format_labels(single.labels) if single.labels else "{}"
-    if outer != stacked:
+    old_form = format_labels(reservation.labels) if reservation.labels else "{}"
+    new_form = format_labels(single.labels) if single.labels else "{}"
+    if old_form != new_form:
         raise ResourcesError(
-            f"Invalid resource format: 'Resource.reservation.labels' field with '{outer}' does not match the labels"
-            f" '{stacked}' in 'Resource.reservations'"
+            f"Invalid resource format: 'Resource.reservation.labels' field with '{old_form}' does not match the labels"
+            f" '{new_form}' in 'Resource.reservations'"
         )

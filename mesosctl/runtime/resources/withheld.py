@@ -28,9 +28,8 @@ def without_withheld(resources: Resources, withheld: Withheld) -> Resources:
             return amount - ports
         return amount
 
-    return resources.filter(lambda kind: kind.volume or _get_mount_root(kind) not in withheld.disks).map(
-        remove_withheld_ports
-    )
+    on_usable_disks = resources.filter(lambda kind: kind.volume or _get_mount_root(kind) not in withheld.disks)
+    return on_usable_disks.map(remove_withheld_ports)
 
 
 def find_mount_disks_with_volumes(resources: Resources) -> frozenset[str]:
