@@ -19,7 +19,8 @@ LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 _ILLEGAL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udfff\ufffe\uffff]")
 """Matches the characters that YAML 1.1 forbids."""
 # These patterns find possible secrets in a line that may not be valid YAML: the value of a key such as `password`,
-# unless it is a reference, and the password in a URL. They are compiled only if an inventory has problems.
+# unless it only refers to a secret (`env:` or `file:`), and the password in a URL. They are compiled only if an
+# inventory has problems.
 _KEY = r"""(?i)(?:pas|pwd|secret|token)\w*["']?\s*:\s+(?!["']?(?:env|file):)"""
 _IN_BLOCK = _KEY + r"(?P<secret>[^\s#{\[&*].*)"
 _IN_FLOW = _KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)"""
@@ -30,7 +31,8 @@ _MASK = "***"
 class Source:
     """The text of an inventory file, and its lines.
 
-    `text` is None if the file is not UTF-8 or has characters that YAML forbids. That is reported to the reader.
+    `text` is None if the file is not UTF-8 or has characters that YAML forbids. The error is then reported to `reader`,
+    which collects the problems of the file.
     """
 
     def __init__(self, path: Path, data: bytes, reader: SettingsReader) -> None:
@@ -55,13 +57,14 @@ class Source:
             self.text = text
 
     def place_problems(self, findings: Iterable[UnplacedProblem]) -> tuple[InventoryProblem, ...]:
-        """Return the findings in the order of the file, each with the file, its position and the masked line."""
+        """Return the problems in the order of the file, each completed with the file's path and its masked line."""
         problems = [self._place_problem(finding) for finding in findings]
         return tuple(sorted(problems, key=lambda problem: (problem.line, problem.column, problem.message)))
 
     def _place_problem(self, finding: UnplacedProblem) -> InventoryProblem:
-        """Return one finding with its line, in which secrets are masked. A position outside the text is moved into
-        it.
+        """Return one problem with its line, in which secrets are masked.
+
+        The problem's position is its `mark`. If that lies outside the text, the nearest position inside is used.
         """
         line = min(max(finding.mark.line, 1), len(self.lines))
         text = self.lines[line - 1]
@@ -91,7 +94,10 @@ def _find_end_mark(before: str) -> Mark:
 
 
 def _mask_secrets(line: str, caret: int) -> tuple[str, int]:
-    """Return the line with everything masked that may be a secret, and the position to which `caret` has moved."""
+    """Return the line with everything masked that may be a secret, and the new value of `caret`.
+
+    `caret` is an index into the line. It moves along with its character, or to the start of the mask that covers it.
+    """
     for pattern in (_IN_FLOW if "{" in line else _IN_BLOCK, _CREDENTIALS):
         position = 0
         while match := re.compile(pattern).search(line, position):

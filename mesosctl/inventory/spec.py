@@ -1,9 +1,10 @@
 """The top level of an inventory, `INVENTORY`, through which every other key is reached.
 
-Reading, the JSON Schema, the reference page and the file that `mesosctl init` writes all start here.
+The inventory is the YAML file that declares a cluster. The code that reads it, its JSON Schema, the reference page and
+the file that `mesosctl init` writes all start here.
 
 Do not add an ordinary key to this module. Declare it on its field in `mesosctl.model`, with `setting(...)`. Only the
-top-level keys that have no field in the cluster are declared here.
+top-level keys that have no field in the class `DeclaredCluster` are declared here.
 """
 
 from __future__ import annotations
@@ -20,7 +21,10 @@ from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 
 OWN = {Role.MONITORING: Section(Monitoring), Role.INGRESS: Section(Ingress)}
-"""The sections that components declare themselves, named like their role. Their values are in `Cluster.own`."""
+"""The sections that optional services declare in `tasks/sections`, each named like the service's role.
+
+Their values are stored in `Cluster.own`.
+"""
 
 _COMPONENT_KEYS = (
     Key(
@@ -58,7 +62,7 @@ _NO_PROXY_KEY = Key(
 
 
 def _list_top_level_keys() -> Iterator[Key]:
-    """Yield the keys of the cluster's fields and those without a field, in the order of the reference."""
+    """Yield the keys of the cluster's fields and the keys without a field, in the order of the reference page."""
     inserted_after = {
         "defaults": spec_lists.KEYS,
         "hardening": (_SSH_KEY,),
@@ -76,7 +80,9 @@ INVENTORY = Section(DeclaredCluster, keys=_list_top_level_keys())
 
 
 def find_key_path(word: str) -> str:
-    """Return the path of the key `word` if exactly one section has it, and otherwise ""."""
+    """Return the path of the key named `word`, such as `mesos.quorum`, if exactly one section has it. Else return
+    "".
+    """
     paths = list(_find_paths(INVENTORY, "", word))
     return paths[0] if len(paths) == 1 else ""
 

@@ -1,7 +1,10 @@
 """Declares the top-level keys of an inventory that list hosts by role, such as `masters` and `agents`.
 
 These keys have no fields in the model, because `mesosctl.inventory.lists` turns them into the hosts of the cluster. The
-module also finds them in a parsed document, under any of their accepted spellings.
+module also finds them in a parsed YAML document, under any of their accepted spellings.
+
+A `HostEntry` is one host as such a list has it, for example `big=admin@10.0.0.22`. A `Mark` is a position in the file.
+The `entries` of a YAML mapping are something else: for each key, the pair of the key's node and the value's node.
 """
 
 from __future__ import annotations
@@ -30,11 +33,14 @@ LISTS = {
 ON_THE_MASTERS = (Role.ZOOKEEPER, Role.MARATHON)
 """The roles that the masters get if the inventory has no list for them."""
 ALSO_SECTIONS = (Role.ZOOKEEPER, Role.MARATHON, Role.INGRESS, Role.MONITORING)
-"""The roles that also have a section of their name. If such a key holds a list instead, that is the role's hosts."""
+"""The roles whose name is also the key of a section of settings, such as `ingress`.
+
+If such a key holds a list instead of settings, the list is taken as the role's hosts.
+"""
 
 
 class HostList(ListOf):
-    """A list of hosts. Each is read together with its place in the text, and ranges are expanded."""
+    """The kind of value that lists hosts. Each host is read together with its position, and ranges are expanded."""
 
     def __init__(self) -> None:
         super().__init__(HostEntryKind(), example="10.0.0.11, 10.0.0.12")
@@ -58,8 +64,9 @@ class HostList(ListOf):
         return tuple(placed)
 
     def _read_entries(self, item: nodes.Node, name: str, reader: SettingsReader) -> Any:
-        """Return the hosts of one item of the list. A mapping is reported as an error, with the entry that was probably
-        meant.
+        """Return the hosts of one item of the list.
+
+        An item that is a mapping is reported as an error, together with the host entry that was probably meant.
         """
         if not isinstance(item, nodes.Mapping):
             return self.item.read(item, (name,), reader)
@@ -73,7 +80,10 @@ class HostList(ListOf):
 
 
 def suggest_entry(variables: Mapping[str, str]) -> str:
-    """Return the entry for a host that is described with the keys of other tools, or "" if they identify no host."""
+    """Return the host entry for a host that is described with the keys of other tools, such as `ansible_host`.
+
+    Return "" if the keys identify no host.
+    """
     fields = {key.removeprefix("ansible_").removeprefix("ssh_"): value for key, value in variables.items()}
     address = next((fields[key] for key in ("address", "ip", "host", "hostname", "name") if key in fields), None)
     if not address:
@@ -139,5 +149,8 @@ def find_list_key(root: nodes.Node | None, role: Role) -> str | None:
 
 
 def _lists_hosts(node: nodes.Node) -> bool:
-    """Whether a value is a list of hosts. A single word is not taken for a host: it is more likely `true` or `off`."""
+    """Whether a value is a list of hosts, or a text that looks like an address or like several hosts.
+
+    A single plain word is not taken for a host, because it is more likely `true` or `off`.
+    """
     return isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and any(c in node.text for c in ".,:@"))

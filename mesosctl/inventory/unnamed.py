@@ -1,12 +1,15 @@
 """Derives a name for a cluster whose inventory has none.
 
-The name selects the cluster's state folder on the machine that runs mesosctl, which holds its CA and passwords. So no
-two clusters may get the same name. It is a hash of this machine's id, the path of the file and the masters' addresses.
-Every command therefore finds the same name without writing anything, while a copy of the file gets a different one.
+The name selects the cluster's state folder on the machine that runs mesosctl, which holds the cluster's CA and
+passwords. So no two clusters may get the same name. The name is a hash of this machine's id, the path of the file and
+the masters' addresses. Every command therefore finds the same name without writing anything, while a copy of the file
+gets a different name.
 
-The first command that changes the cluster writes the name into the file, and marks it as taken (see
+The first command that changes the cluster writes the name into the file, and marks the name as taken (see
 `mesosctl.inventory.naming`). If the file later loses that line, its path and its masters still lead to the same
 cluster.
+
+A "server" is a host that runs ZooKeeper, a master or Marathon.
 """
 
 from __future__ import annotations
@@ -46,6 +49,7 @@ def derive_provisional_name(path: Path, masters: Iterable[str]) -> str:
 
 def _has_other_servers(state: ClusterState, masters: list[str]) -> bool:
     """Return whether a state folder belongs to a cluster that has none of these masters among its servers."""
+    # Each line of the file `members` begins with the address of a server.
     servers = {route.partition(" ")[0] for route in read_lines_or_empty(state.members)}
     return bool(servers) and servers.isdisjoint(masters)
 

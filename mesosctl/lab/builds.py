@@ -25,11 +25,12 @@ BUILD_LOG = MACHINE_STATE / "build.log"
 LOCAL_CERTIFICATES = Path("/usr/local/share/ca-certificates")
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 BUILDERS_LINES = ("--->", "Removing intermediate container", "The command '")
-"""The prefixes of lines that Docker's builder prints after a failed step's own message. They do not explain a
-failure.
+"""The prefixes of lines that Docker's builder prints after a failed step's own message.
+
+These lines do not explain the failure.
 """
 ERROR_LINES = ("E: ", "Error: ")
-"""The prefixes of error messages from apt, mmdebstrap and dnf. The error is not always their last line."""
+"""The prefixes of error messages from apt, mmdebstrap and dnf. The error is not always the last line of the output."""
 
 
 class BuildError(MesosctlError):

@@ -161,7 +161,8 @@ def _start_own_engine(progress: Progress) -> DockerEngine:
     for folder in (DATA, RUN):
         folder.mkdir(parents=True, exist_ok=True)
     if not _has_labs():
-        # dockerd 20.10 panics if it was killed while it created or removed a network
+        # dockerd 20.10 panics at its start if it was killed while it created or removed a network. Without labs, its
+        # stored networks are not needed.
         shutil.rmtree(DATA / "network", ignore_errors=True)
 
     log = MACHINE_STATE / "dockerd.log"

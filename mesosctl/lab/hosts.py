@@ -59,8 +59,9 @@ class Lab:
 
     @property
     def key(self) -> Path:
-        """The private key that every host accepts for root, `ops` (passwordless sudo) and `opw` (sudo with
-        password).
+        """The private key that every host accepts for the users root, `ops` and `opw`.
+
+        `ops` may use sudo without a password, and `opw` with one.
         """
         return self.state.key
 
@@ -101,14 +102,13 @@ class Lab:
         return self.docker.exec(self.host(host).container, argv, stdin=stdin, timeout=timeout)
 
     def stop(self, *names: str) -> None:
-        """Kill all processes of the named hosts, which closes their connections. A host that is already off is
-        skipped.
-        """
+        """Kill all processes of the named hosts, which closes their connections. Hosts that are off are skipped."""
         run_on_hosts([self.host(name) for name in names], lambda host: self._run_docker_if_running("kill", host))
 
     def cut_power(self, *names: str) -> None:
-        """Stop hosts as a power cut would. Their outgoing packets are dropped first, so other hosts only see
-        silence.
+        """Stop hosts as a power cut would.
+
+        Their outgoing packets are dropped first, so that other hosts only see silence.
         """
         drop_outgoing = ("iptables", "--table", "raw", "--insert", "OUTPUT", "--jump", "DROP")
         run_on_hosts(
@@ -151,8 +151,9 @@ class Lab:
         return cuts
 
     def _apply_cuts(self, hosts: Iterable[LabHost], cuts: dict[str, list[str]]) -> None:
-        """Store `cuts` as the lab's network cuts, and apply them on `hosts`. A host that is off applies them at
-        boot.
+        """Store `cuts` as the lab's network cuts, and apply them on `hosts`.
+
+        A host that is off applies them at its next boot.
         """
         self.state.write(self.state.cuts, json.dumps(cuts))
 
@@ -194,8 +195,8 @@ def run_on_hosts(hosts: Iterable[LabHost], action: Callable[[LabHost], object]) 
 def wait_for_ssh(docker: DockerEngine, host: LabHost) -> None:
     """Wait until all users can log in to a host over SSH.
 
-    Raises LabError if the host stops or takes too long. The error shows the end of its console, or where to find its
-    log.
+    Raises LabError if the host stops or takes too long. The error shows the end of the host's console, or where to find
+    its log.
     """
     deadline = time.monotonic() + START_TIMEOUT
     while not _has_ssh(host.address):

@@ -69,8 +69,9 @@ BAKED_PACKAGES = [
     "unbound",
 ]
 UNUSED_UNITS = ["haproxy.service", "unbound.service", "unbound-resolvconf.service"]
-"""The units that the baked image disables. Their packages enable them, but mesosctl runs these programs in its own
-units.
+"""The units that the baked image disables.
+
+Their packages enable them, but mesosctl runs these programs in units of its own.
 """
 ALSO_BAKED = {Release.TRIXIE: ["docker-cli"]}
 """Additional packages for the baked image, which exist only in some releases."""
@@ -124,6 +125,7 @@ def ensure_nginx(docker: DockerEngine, progress: Progress) -> str:
     """
     source = find_package_source()
     plain = compute_tags(source)[ImageKind.PLAIN]
+    # The Dockerfile has the word PLAIN in place of its base image.
     recipe = read_lab_file("nginx.dockerfile").decode().replace("PLAIN", plain)
     tag = f"{NGINX}:{recipe_hash(recipe)}"
 
@@ -196,9 +198,11 @@ def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress
 
 
 def remove_build_folder(folder: Path) -> None:
-    """Delete the folder of a build. File systems that a killed build left mounted in it, such as /proc, are
-    unmounted.
+    """Delete the folder of a build.
+
+    File systems that a killed build left mounted in it, such as /proc, are unmounted first.
     """
+    # The fifth field is the mount point.
     mounts = [line.split()[4] for line in Path("/proc/self/mountinfo").read_text().splitlines()]
     for mount in reversed(mounts):
         if Path(mount).is_relative_to(folder):
@@ -207,9 +211,7 @@ def remove_build_folder(folder: Path) -> None:
 
 
 def _place_files(root: Path, source: PackageSource) -> None:
-    """Write the lab's scripts, the apt configuration and this machine's CA certificates into the new root file
-    system.
-    """
+    """Write the lab's scripts, the apt settings and this machine's CA certificates into the new root file system."""
     files = {
         "setup.sh": read_lab_file("setup.sh"),
         "usr/local/sbin/lab-init": read_lab_file("init.sh"),

@@ -79,8 +79,9 @@ def up(
 ) -> Lab:
     """Create a lab, wait until all its hosts answer over SSH, and return it.
 
-    If a lab with this name and these parameters is already running, it is returned instead. When `release` is a user's
-    own image, `image` is ignored and the hosts are plain, without preinstalled packages.
+    If a lab with this name and these parameters is already running, it is returned instead. A `BAKED` image has the
+    cluster's packages preinstalled, and a `PLAIN` one does not. When `release` is a user's own image, `image` is
+    ignored and the hosts are plain.
 
     Raises RefusedError if this machine cannot host the lab, or if an existing lab of this name differs, is incomplete
     or has stopped hosts. Raises LabError if a host does not come up. May also raise UsageError, BuildError or
@@ -103,7 +104,8 @@ def up(
         try:
             return _create_lab(docker, name, hosts, image, progress, release)
         except BaseException:
-            # Do not leave the private Docker engine running without any lab.
+            # `OWN_ENGINE` is the private Docker engine that mesosctl starts for labs. Do not leave it running without
+            # any lab.
             if docker == OWN_ENGINE and not _list_lab_names(docker):
                 stop_own_engine()
             raise
@@ -120,7 +122,7 @@ def down(name: str) -> bool:
         return False
 
     # Look the engine up again under the lock, because the removal of another lab may have stopped it meanwhile. The
-    # lock also prevents the engine from being stopped while it removes a network, after which it would not start.
+    # lock also prevents the engine from being stopped while it removes a network. It would not start again after that.
     with hold_machine_lock("labs", lambda: None):
         docker = find_running_engine()
         exists = docker is not None and name in _list_lab_names(docker)

@@ -63,6 +63,7 @@ def _copy_image_to_host(lab: Lab, source: str, image: str, host: LabHost) -> Non
         subprocess.Popen(lab.docker.command("save", source), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as save,
         subprocess.Popen(receive, stdin=save.stdout, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as load,
     ):
+        # With this copy of the pipe closed, `docker save` notices if `docker load` exits early.
         if save.stdout:
             save.stdout.close()
         error_output = load.communicate()[1].decode(errors="replace").strip()

@@ -27,8 +27,9 @@ A host's systemd, D-Bus, logind and containerd take 8, and a login briefly takes
 
 
 def list_routed_networks() -> list[ipaddress.IPv4Network]:
-    """Return the IPv4 networks that this machine has routes to, except the default route. See /proc/net/route in
-    proc(5).
+    """Return the IPv4 networks that this machine has routes to, except the default route.
+
+    See /proc/net/route in proc(5).
     """
     networks = []
     for line in Path("/proc/net/route").read_text().splitlines()[1:]:
@@ -42,8 +43,8 @@ def list_routed_networks() -> list[ipaddress.IPv4Network]:
 def read_usable_resolv_conf(files: Sequence[Path] = RESOLV_CONF) -> str:
     """Return this machine's resolv.conf for use on lab hosts, or "" if they could not reach its name servers.
 
-    Docker's own name server resolves the names of the lab's hosts, which most real name servers would not. The hosts
-    therefore use it only if this function returns "".
+    With "", the hosts fall back to Docker's own name server. That is less realistic, because it resolves the names of
+    the lab's hosts, which most real name servers would not.
     """
     for file in files:
         text = file.read_text() if file.exists() else ""
@@ -54,7 +55,7 @@ def read_usable_resolv_conf(files: Sequence[Path] = RESOLV_CONF) -> str:
 
 
 def has_capability(number: int) -> bool:
-    """Return whether a capability is in this process's bounding set. A container cannot get one that is not."""
+    """Return whether a capability is in this process's bounding set. A container can get no other capabilities."""
     status = Path("/proc/self/status").read_text()
     bounding = re.search(r"^CapBnd:\s*([0-9a-f]+)$", status, re.MULTILINE)
     return bounding is not None and bool(int(bounding[1], 16) >> number & 1)

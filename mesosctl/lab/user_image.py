@@ -50,9 +50,9 @@ class UserImage:
 def ensure_host_image(docker: DockerEngine, image: UserImage, progress: Progress) -> str:
     """Return the name of the host image that is based on the user's `image`, and build it first if necessary.
 
-    It is rebuilt when the user's image or our Dockerfile and its files have changed. The caller must hold the lock
-    `labs`. Raises UsageError if the user's image is unknown or unsuitable, and BuildError or DockerError if the build
-    fails.
+    The host image is rebuilt when the user's image, or mesosctl's Dockerfile and its files, have changed. The caller
+    must hold the machine-wide lock `labs`. Raises UsageError if the user's image is unknown or unsuitable, and
+    BuildError or DockerError if the build fails.
     """
     image_id = _find_local_image_id(docker, image) or _pull(docker, image, progress)
     recipe = make_tar_archive(_collect_build_files(image_id))
