@@ -26,6 +26,7 @@ _IN_BLOCK = _KEY + r"(?P<secret>[^\s#{\[&*].*)"
 _IN_FLOW = _KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)"""
 _CREDENTIALS = r"(?:[^\s@:/]|//):(?!//)(?P<secret>\S+)@"
 _MASK = "***"
+_MAX_REPORTED_CHARACTERS = 10
 
 
 class Source:
@@ -51,37 +52,39 @@ class Source:
 
         self.lines = LINE_BREAK.split(text)
         illegal = [match.start() for match in _ILLEGAL.finditer(text)]
-        for start in illegal[:10]:
+        for start in illegal[:_MAX_REPORTED_CHARACTERS]:
             reader.error(_find_end_mark(text[:start]), f"the character U+{ord(text[start]):04X} is not allowed in YAML")
         if not illegal:
             self.text = text
 
-    def place_problems(self, findings: Iterable[UnplacedProblem]) -> tuple[InventoryProblem, ...]:
+    def place_problems(self, unplaced_problems: Iterable[UnplacedProblem]) -> tuple[InventoryProblem, ...]:
         """Return the problems in the order of the file, each completed with the file's path and its masked line."""
-        problems = [self._place_problem(finding) for finding in findings]
+        problems = [self._place_problem(unplaced) for unplaced in unplaced_problems]
         return tuple(sorted(problems, key=lambda problem: (problem.line, problem.column, problem.message)))
 
-    def _place_problem(self, finding: UnplacedProblem) -> InventoryProblem:
+    def _place_problem(self, unplaced: UnplacedProblem) -> InventoryProblem:
         """Return one problem with its line, in which secrets are masked.
 
         The problem's position is its `mark`. If that lies outside the text, the nearest position inside is used.
         """
-        line = min(max(finding.mark.line, 1), len(self.lines))
+        line = min(max(unplaced.mark.line, 1), len(self.lines))
         text = self.lines[line - 1]
-        column = min(max(finding.mark.column, 1), len(text) + 1)
-        if finding.mark.line > len(self.lines):
+        column = min(max(unplaced.mark.column, 1), len(text) + 1)
+        if unplaced.mark.line > len(self.lines):
             column = len(text) + 1
 
+        # Lines and columns count from 1, and `caret` is an index into the masked line.
         visible_length = self._hidden.get(line, len(text) + 1) - 1
-        source, caret = _mask_secrets(text[:visible_length] + (_MASK if visible_length < len(text) else ""), column - 1)
+        visible_text = text[:visible_length] + (_MASK if visible_length < len(text) else "")
+        source, caret = _mask_secrets(visible_text, caret=column - 1)
         return InventoryProblem(
-            severity=finding.severity,
+            severity=unplaced.severity,
             file=self.path,
             line=line,
             column=column,
-            message=finding.message,
-            expected=finding.expected,
-            suggestion=finding.suggestion,
+            message=unplaced.message,
+            expected=unplaced.expected,
+            suggestion=unplaced.suggestion,
             source=source,
             caret=caret,
         )
@@ -98,7 +101,8 @@ def _mask_secrets(line: str, caret: int) -> tuple[str, int]:
 
     `caret` is an index into the line. It moves along with its character, or to the start of the mask that covers it.
     """
-    for pattern in (_IN_FLOW if "{" in line else _IN_BLOCK, _CREDENTIALS):
+    key_pattern = _IN_FLOW if "{" in line else _IN_BLOCK
+    for pattern in (key_pattern, _CREDENTIALS):
         position = 0
         while match := re.compile(pattern).search(line, position):
             start, end = match.span("secret")

@@ -52,16 +52,16 @@ class HostList(ListOf):
         if items is None:
             return INVALID
 
-        placed: list[tuple[HostEntry, nodes.Mark]] = []
+        hosts_with_marks: list[tuple[HostEntry, nodes.Mark]] = []
         for index, item in enumerate(items):
             entries = self._read_entries(item, f"{path[-1]}[{index}]", reader)
             if entries is INVALID:
                 reader.invalidate(path)
                 continue
-            placed += [(entry, item.mark) for entry in entries]
-            if len(placed) > MAX_HOSTS:
+            hosts_with_marks += [(entry, item.mark) for entry in entries]
+            if len(hosts_with_marks) > MAX_HOSTS:
                 return reader.error(item.mark, f"`{path[-1]}` has too many hosts", expected=f"at most {MAX_HOSTS:,}")
-        return tuple(placed)
+        return tuple(hosts_with_marks)
 
     def _read_entries(self, item: nodes.Node, name: str, reader: SettingsReader) -> Any:
         """Return the hosts of one item of the list.
@@ -72,8 +72,8 @@ class HostList(ListOf):
             return self.item.read(item, (name,), reader)
 
         variables = {key: node.text for key, (_, node) in item.entries.items() if isinstance(node, nodes.Scalar)}
-        meant = suggest_entry(variables)
-        return reader.error(item.mark, f"`{name}` is a mapping", expected=self.item.expected, suggestion=meant)
+        suggestion = suggest_entry(variables)
+        return reader.error(item.mark, f"`{name}` is a mapping", expected=self.item.expected, suggestion=suggestion)
 
     def schema(self) -> dict[str, Any]:
         return {**super().schema(), "type": ["array", "string", "null"]}
@@ -90,7 +90,8 @@ def suggest_entry(variables: Mapping[str, str]) -> str:
         return ""
     name = fields.get("name", address)
     port = int(fields["port"]) if re.fullmatch(r"[0-9]{1,5}", fields.get("port", "")) else None
-    return host_entry.format_entry(HostEntry(address, None if name == address else name, fields.get("user"), port))
+    own_name = None if name == address else name
+    return host_entry.format_entry(HostEntry(address, own_name, fields.get("user"), port))
 
 
 def _create_list_key(role: Role, doc: str, example: str, *synonyms: str) -> Key:
@@ -122,8 +123,10 @@ def normalize_list_keys(root: nodes.Node) -> nodes.Node:
 
     new_keys: dict[str, str] = {}
     for role in ALSO_SECTIONS:
-        can_rename = role in root.entries and LISTS[role] not in root.entries
-        if can_rename and _lists_hosts(root.entries[role][1]):
+        if role not in root.entries or LISTS[role] in root.entries:
+            continue
+        _, value = root.entries[role]
+        if _lists_hosts(value):
             new_keys[str(role)] = LISTS[role]
     return nodes.Mapping(root.mark, {new_keys.get(word, word): entry for word, entry in root.entries.items()})
 

@@ -29,19 +29,21 @@ def derive_provisional_name(path: Path, masters: Iterable[str]) -> str:
 
     `masters` are the addresses of its masters.
     """
-    addresses, real_path = sorted(masters), os.path.realpath(path)
+    addresses = sorted(masters)
+    real_path = os.path.realpath(path)
 
-    # Look for a cluster that was used with this file, and that has one of these masters among its servers.
-    for inventory_list in sorted(state_home().glob(f"*/{ClusterState(Path()).inventories.name}")):
-        record = (
-            read_cached(ClusterState(inventory_list.parent))
-            if real_path in read_lines_or_empty(inventory_list)
-            else None
-        )
+    # Look for a cluster that was used with this file, and that has one of these masters among its servers. Each state
+    # folder has a file that lists its inventories, and a cached record that lists the cluster's members.
+    list_name = ClusterState(Path()).inventories.name
+    for inventory_list in sorted(state_home().glob(f"*/{list_name}")):
+        if real_path not in read_lines_or_empty(inventory_list):
+            continue
+        record = read_cached(ClusterState(inventory_list.parent))
         if record and any(member.is_server and member.address in addresses for member in record.members):
             # The folders of several clusters with the same name are NAME, NAME+2 and so on.
             return inventory_list.parent.name.partition("+")[0]
 
+    # Otherwise derive a name. If it already belongs to another cluster, try again with the next number in the hash.
     seed = os.fsencode("\n".join((_read_machine_id(), real_path, *addresses)))
     names = (f"mesos-{hashlib.sha256(b'%d %s' % (attempt, seed)).hexdigest()[:10]}" for attempt in count())
     return next(name for name in names if not _has_other_servers(ClusterState(state_home() / name), addresses))
@@ -50,7 +52,7 @@ def derive_provisional_name(path: Path, masters: Iterable[str]) -> str:
 def _has_other_servers(state: ClusterState, masters: list[str]) -> bool:
     """Return whether a state folder belongs to a cluster that has none of these masters among its servers."""
     # Each line of the file `members` begins with the address of a server.
-    servers = {route.partition(" ")[0] for route in read_lines_or_empty(state.members)}
+    servers = {line.partition(" ")[0] for line in read_lines_or_empty(state.members)}
     return bool(servers) and servers.isdisjoint(masters)
 
 

@@ -96,19 +96,19 @@ def ensure_debian_image(
     RefusedError if mmdebstrap is missing.
     """
     source = find_package_source(release=release)
-    names = compute_tags(source)
-    if has_image(docker, names[kind]):
-        return names[kind]
+    tags = compute_tags(source)
+    if has_image(docker, tags[kind]):
+        return tags[kind]
 
     BUILD_LOG.unlink(missing_ok=True)
-    if not has_image(docker, names[ImageKind.PLAIN]):
-        _build_plain(docker, names[ImageKind.PLAIN], source, progress)
+    if not has_image(docker, tags[ImageKind.PLAIN]):
+        _build_plain(docker, tags[ImageKind.PLAIN], source, progress)
     if kind is ImageKind.BAKED:
-        _build_baked(docker, names, source, progress)
+        _build_baked(docker, tags, source, progress)
 
     current = {tag for release in Release for tag in compute_tags(replace(source, release=release)).values()}
     remove_outdated(docker, REPOSITORY, current)
-    return names[kind]
+    return tags[kind]
 
 
 def compute_tags(source: PackageSource) -> dict[ImageKind, str]:
@@ -228,9 +228,9 @@ def _place_files(root: Path, source: PackageSource) -> None:
 
 
 def _build_baked(
-    docker: DockerEngine, names: Mapping[ImageKind, str], source: PackageSource, progress: Progress
+    docker: DockerEngine, tags: Mapping[ImageKind, str], source: PackageSource, progress: Progress
 ) -> None:
     packages = _format_baked_packages(source.release)
     progress(f"building the baked image of {source.release} (once; takes minutes): {packages}")
-    dockerfile = _render_baked_dockerfile(names[ImageKind.PLAIN], source.release)
-    build_image(docker, names[ImageKind.BAKED], dockerfile.encode(), progress)
+    dockerfile = _render_baked_dockerfile(tags[ImageKind.PLAIN], source.release)
+    build_image(docker, tags[ImageKind.BAKED], dockerfile.encode(), progress)

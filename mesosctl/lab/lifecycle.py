@@ -273,15 +273,16 @@ def _inspect_lab(docker: DockerEngine, name: str) -> Lab:
         images.append(image)
         # Labs from earlier releases of mesosctl do not have the release label.
         releases.append(release or Release.BOOKWORM)
-    hosts.sort(key=lambda host: int(host.name[1:]))
+    hosts.sort(key=lambda host: int(host.name[1:]))  # the names are h1, h2 …
 
+    # All containers of a lab have the same image and release. An incomplete lab may have no container.
     return Lab(
         name=name,
-        image=next(iter(images), ""),
+        image=images[0] if images else "",
         hosts=tuple(hosts),
         docker=docker,
         state=lab_state(name),
-        release=next(iter(releases), ""),
+        release=releases[0] if releases else "",
     )
 
 
@@ -289,8 +290,8 @@ def _list_lab_names(docker: DockerEngine) -> list[str]:
     """Return the names of all labs, including those of which only a volume or a network is left."""
     names: set[str] = set()
     for command in (["ps", "--all"], ["volume", "ls"], ["network", "ls"]):
-        form = f'{{{{.Label "{LABEL}"}}}}'
-        names.update(docker.run(*command, "--filter", f"label={LABEL}", "--format", form).split())
+        label_format = f'{{{{.Label "{LABEL}"}}}}'
+        names.update(docker.run(*command, "--filter", f"label={LABEL}", "--format", label_format).split())
     return sorted(names)
 
 

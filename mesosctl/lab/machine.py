@@ -32,8 +32,9 @@ def list_routed_networks() -> list[ipaddress.IPv4Network]:
     See /proc/net/route in proc(5).
     """
     networks = []
-    for line in Path("/proc/net/route").read_text().splitlines()[1:]:
+    for line in Path("/proc/net/route").read_text().splitlines()[1:]:  # the first line has the headings
         fields = line.split()
+        # Columns 1 and 7 are the destination and its mask, as hexadecimal numbers in this machine's byte order.
         address, mask = (socket.inet_ntoa(struct.pack("=I", int(fields[column], 16))) for column in (1, 7))
         if mask != "0.0.0.0":
             networks.append(ipaddress.IPv4Network(f"{address}/{mask}", strict=False))

@@ -55,17 +55,17 @@ def ensure_host_image(docker: DockerEngine, image: UserImage, progress: Progress
     BuildError or DockerError if the build fails.
     """
     image_id = _find_local_image_id(docker, image) or _pull(docker, image, progress)
-    recipe = make_tar_archive(_collect_build_files(image_id))
+    build_context = make_tar_archive(_collect_build_files(image_id))
     repository = f"{REPOSITORY}-{recipe_hash(image.name)}"
-    tag = f"{repository}:{recipe_hash(recipe)}"
+    tag = f"{repository}:{recipe_hash(build_context)}"
     if has_image(docker, tag):
         return tag
 
     _require_package_manager(docker, image, image_id)
     progress(f"building the hosts' image from {image} (once; takes a minute or two)")
     BUILD_LOG.unlink(missing_ok=True)
-    proxy = [f"--build-arg={name}" for name in PROXY_VARIABLES if name in os.environ]
-    build_image(docker, tag, recipe, progress, proxy)
+    proxy_options = [f"--build-arg={name}" for name in PROXY_VARIABLES if name in os.environ]
+    build_image(docker, tag, build_context, progress, proxy_options)
     remove_outdated(docker, repository, {tag})
     return tag
 
