@@ -1,8 +1,9 @@
 """Helpers for operations that change which agents may register with the masters of a secured cluster.
 
-Each master reads the credentials that it accepts from a "logins" file. The file must be updated when an agent is added
-or removed, and when an upgrade ends the single credential that all agents shared in earlier releases. A `Step` is a
-unit of work that an operation applies to hosts.
+Each master reads the credentials that it accepts from a "logins" file. Masters of earlier releases have no such file;
+`knows_logins` tells them apart. The file must be updated when an agent is added or removed, and when an upgrade ends
+the single credential that all agents shared in earlier releases. A `Step` is a unit of work that an operation applies
+to hosts.
 """
 
 from __future__ import annotations
@@ -35,8 +36,8 @@ def make_logins_step(cluster: Cluster) -> Step:
 def find_masters_to_update(context: ClusterReader) -> list[Host]:
     """Return the masters outside `--limit` whose logins file must be updated too.
 
-    They would otherwise refuse an agent that gets its first credential in this run. The result is empty if there is no
-    such agent.
+    They would otherwise refuse an agent that gets its first credential in this run. The result is empty if no selected
+    agent gets its first credential.
     """
     cluster, facts, selected = context.cluster, context.facts, {host.name for host in context.limit.hosts}
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in selected and host.name in facts]
@@ -52,7 +53,8 @@ def find_masters_to_update(context: ClusterReader) -> list[Host]:
 def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Return whether an agent already has its own credential.
 
-    A clone of another host has the original's credential. It is recognised by the original's name in its configuration.
+    A clone of another host has the original's credential, which does not count. A clone is recognised by the original's
+    name in its configuration.
     """
     return facts.mesos.logins.uses_own and facts.mesos.agent_hostname in (None, agent_hostname(cluster, host))
 
@@ -60,8 +62,8 @@ def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
 def make_steps_to_end_shared_login(context: ClusterReader) -> list[Step]:
     """Return the step that makes the masters stop accepting the credential that all agents used to share.
 
-    It runs when an upgrade is finalized. The result is empty if no master accepts that credential, if `--limit` leaves
-    hosts out, or if an agent may still need it.
+    The step runs when an upgrade is finalized. The result is empty if no master accepts the shared credential, if
+    `--limit` excludes some hosts, or if an agent may still need the credential.
     """
     cluster, facts = context.cluster, context.facts
     is_accepted = any(host_facts.mesos.logins.accepts_shared for host_facts in facts.values())
@@ -85,9 +87,12 @@ class Revoked:
 
 
 def find_revoked_secrets(cluster: Cluster, host: Host) -> Revoked | None:
-    """Return what is revoked when `host` leaves, or None if the cluster is not secured or the host has no
-    certificate.
+    """Return what is revoked when `host` leaves.
+
+    Returns None if the cluster is not secured, or if the host has no certificate.
     """
+    # The vault has the cluster's certificates and passwords. A host is "confined" if it has only ever had the secrets
+    # of its own agent.
     vault = cluster.vault
     if not (vault and vault.find_certificate(host.name)):
         return None

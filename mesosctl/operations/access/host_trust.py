@@ -1,8 +1,8 @@
 """Decides which SSH host keys to trust, for `mesosctl hosts trust` and for an interactive `mesosctl bootstrap`.
 
-`plan_trust` asks the hosts and their bastions for their keys, and returns a `TrustPlan` with a verdict on each key. The
-caller lets the operator confirm the new fingerprints, and then applies the plan, which stores the keys in the cluster's
-own known_hosts file.
+`plan_trust` asks the hosts and their bastions (together, the "servers") for their keys, and returns a `TrustPlan` with
+a verdict on each key. The caller lets the operator confirm the new fingerprints, and then applies the plan, which
+stores the keys in the cluster's own known_hosts file. A key is "pinned" if the inventory lists it under `host_keys`.
 
 This is not an `Operation` like other commands, because the runner of operations begins by logging in to the hosts,
 which requires their keys to be trusted already.
@@ -29,8 +29,9 @@ class KeyVerdict(Enum):
     KEPT = auto()
     """The inventory or the cluster's known_hosts already has the key."""
     COPIED = auto()
-    """The user's or the system's known_hosts has the key. It is copied, because the hosts get the cluster's own
-    file.
+    """Only the user's or the system's known_hosts has the key.
+
+    The key is copied to the cluster's known_hosts, because that is the file which is installed on the hosts.
     """
     NEW = auto()
     """No key is stored for the server, so this one will be stored."""
@@ -65,12 +66,12 @@ class TrustPlan:
 
     @property
     def added(self) -> list[KeyDecision]:
-        """The keys that nobody on this machine has trusted so far."""
+        """The decisions for keys that nobody on this machine has trusted so far."""
         return self._select_decisions(KeyVerdict.NEW, KeyVerdict.REPLACED)
 
     @property
     def unconfirmed(self) -> list[KeyDecision]:
-        """The keys that the operator has to compare before the plan may be applied."""
+        """The decisions for keys whose fingerprints the operator has to confirm before the plan may be applied."""
         return [decision for decision in self.added if not decision.is_expected]
 
     @property
@@ -98,9 +99,9 @@ def plan_trust(
 ) -> TrustPlan:
     """Ask the hosts and their bastions for their keys, and decide on each key. Nothing is stored.
 
-    `replace` has the values of --replace: hosts whose changed keys may be replaced. `expect` has those of --expect,
-    each `HOST=SHA256:…`. Raises UsageError if a value is malformed, refers to a host that was not scanned, or would
-    replace a key that the inventory pins.
+    `replace` has the values of --replace: hosts whose changed keys may be replaced. `expect` has the values of
+    --expect, each `HOST=SHA256:…`. Raises UsageError if a value is malformed, refers to a host that was not scanned, or
+    would replace a key that the inventory pins.
     """
     fingerprints = _parse_expect_option(expect)
     scans = scan(cluster, hosts)
@@ -130,7 +131,7 @@ def plan_trust(
 def find_hosts_without_keys(cluster: DeclaredCluster, selected: Sequence[Host]) -> list[Host]:
     """Return the hosts that a run on `selected` would contact, and for which the cluster has no stored key.
 
-    Besides the selected hosts, a run always contacts the servers (ZooKeeper, masters and Marathon).
+    Besides the selected hosts, a run always contacts the hosts of ZooKeeper and the masters.
     """
     contacted = {host.name for host in (*selected, *servers(cluster))}
     return [host for host in cluster.hosts if host.name in contacted and not host.host_keys]
@@ -151,8 +152,8 @@ def _choose_verdict(server: HostKeyScan, *, may_replace: bool, is_stored: bool) 
 def _parse_replace_option(values: Iterable[str], scans: Sequence[HostKeyScan]) -> set[str]:
     """Return the scanned servers that the values of --replace refer to.
 
-    Each value is a comma-separated list of hosts and ranges. A range may include hosts that do not exist, but raises
-    UsageError if it matches none.
+    Each value is a comma-separated list of hosts and ranges. A range may include hosts that do not exist. Raises
+    UsageError if a host or a range matches no scanned server.
     """
     scanned = {server.host for server in scans}
     names: set[str] = set()
@@ -166,6 +167,7 @@ def _parse_replace_option(values: Iterable[str], scans: Sequence[HostKeyScan]) -
 
 def _expand_host_range(word: str) -> list[str]:
     """Return the host names in a range, which is written as in an inventory, or as `h1-h3` like in messages."""
+    # Rewrite `h1-h3` as `h[1:3]`. Both ends must have the same text around their numbers.
     if ends := re.fullmatch(r"(?P<head>.*?)(?P<first>\d+)(?P<tail>\D*)-(?P=head)(?P<last>\d+)(?P=tail)", word):
         word = f"{ends['head']}[{ends['first']}:{ends['last']}]{ends['tail']}"
     try:

@@ -1,10 +1,13 @@
 """The operations behind `mesosctl keys push`, `rotate` and `revoke`, which manage a cluster's SSH keys.
 
-A cluster has two kinds of keys. With the "operator's key", a control machine logs in to the hosts; each control machine
-has its own. The "nodes' key" is the one that the masters hold, and all operators share it.
+A "control machine" is one on which an operator runs mesosctl. A cluster has two kinds of keys. With the "operator's
+key", a control machine logs in to the hosts; each control machine has its own. An operator's key that "came with an
+import" was copied from another control machine by `mesosctl state import`. The "nodes' key" is the one that the masters
+hold, and all operators share it.
 
 To avoid locking anybody out, a new key is first "staged": it is installed next to the old one and tested by logging in.
-Only then is it "adopted", and the old one removed. `key_files` manages the key files on this machine.
+Only then is it "adopted", and the old one removed. `key_files` manages the key files on this machine. Its `TO_BE_MADE`
+has placeholders that stand for new keys in a plan, because a plan must not create any.
 """
 
 from __future__ import annotations
@@ -36,11 +39,13 @@ NO_WAY_IN = ("authentication", "passphrase")
 """The causes of a failed login which mean that no usable key or password was available."""
 
 Resources = Callable[[Cluster, Host, Facts], Sequence[Resource]]
+"""A function that returns the resources (files, blocks of lines, commands) that a host must have."""
 
 
 def _install_keys_and_purge_revoked(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that install the keys for root and the login user, and delete revoked keys in all
-    accounts.
+    """Return the resources that install the keys for root and the login user.
+
+    They also delete the revoked keys in all accounts.
     """
     return [*build_own_resources(cluster, host, facts), *accounts.build_revoked_key_removal(cluster, is_thorough=True)]
 
@@ -138,10 +143,12 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
                 "warning: the operator's key came with an import, so the machine that exported it will lose it too"
             )
         old = context.cluster.keys
+        # The keys in `replaced`, one on each line, are removed from the hosts.
         replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
         return _plan_key_change(context, replace(key_files.TO_BE_MADE, replaced=replaced), REPLACEMENT_STEPS)
 
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
+        # Marathon cannot be asked about the apps afterwards, because the login to its hosts changes.
         return Impact(is_watched=False)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> RotatedKeys:
@@ -185,11 +192,12 @@ def _report_key_locations(context: ClusterReader, keys: Keys, key: str) -> None:
     """Search the hosts for `key`, and print a note for each file that contains it.
 
     If no host has the key and it was not revoked before, print a warning, because the user may have given the wrong
-    key.
+    key. `keys` are the cluster's keys as they will be after the revocation.
     """
     hosts_by_place: dict[str, list[str]] = {}
     reached = [host for host in context.limit.hosts if host.name in context.facts]
     for place in revocation.search_hosts(context.on(*reached), keys).places:
+        # A "place" is a line in an authorized_keys file. mesosctl writes only between its own marker lines ("blocks").
         if place.key == key:
             outside = ", outside mesosctl's blocks" if place.section is Section.OUTSIDE else ""
             hosts_by_place.setdefault(f"{place.file}{outside}, for {place.account}", []).append(place.host)
@@ -244,7 +252,10 @@ class RevokeKeys(Operation[Plan, Outcome]):
 
 
 def find_locked_out_hosts(context: ClusterReader) -> frozenset[str]:
-    """Return the selected hosts that this machine could not log in to without the operator's key, by trying it."""
+    """Return the selected hosts that this machine could not log in to without the operator's key.
+
+    This is found out by trying to log in without it.
+    """
     if not ClusterState(context.cluster.state_dir).operator_key.exists():
         return frozenset()
     from mesosctl.transport.ssh import WithoutOperatorKey

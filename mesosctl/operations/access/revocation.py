@@ -1,7 +1,8 @@
 """Checks that revoking an SSH key has worked: every host was reached, and none accepts a revoked key any more.
 
-`keys.py` calls it after `mesosctl keys revoke` and `keys rotate`. mesosctl deletes keys only from its own marked blocks
-in authorized_keys files, so a copy of a key elsewhere may still be accepted. Such hosts are reported as failed.
+`keys.py` calls this module after `mesosctl keys revoke` and `keys rotate`. mesosctl deletes keys only from its own
+marked blocks in authorized_keys files, so a copy of a key elsewhere may still be accepted. Such hosts are reported as
+failed. A `KeyPlace` is one occurrence of a key: its host, account and file.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from mesosctl.support.text import host_list, list_some
 from mesosctl.tasks.record import members
 from mesosctl.tasks.ssh.keys import extract_key, list_revoked_keys
 
+# The ids of the failures, which `mesosctl explain` describes.
 KEY_ACCEPTED = "key-accepted"
 KEY_UNCHECKED = "key-unchecked"
 
@@ -52,6 +54,7 @@ def confirm_revocation(context: ClusterReader, keys: Keys, report: Report) -> No
         else:
             report.hosts[name].failure = key_search.failures.get(name)
 
+    # These hosts have an AuthorizedKeysCommand, whose keys cannot be searched.
     for name, command in key_search.commands.items():
         report.hosts[name].notes.append(f"sshd also gets keys from {command}; check that it has no revoked one")
     _report_skipped_hosts(context, report)

@@ -1,12 +1,13 @@
 """The operation behind `mesosctl secure`, which turns on passwords and TLS, or replaces them with `--rotate`.
 
 Securing a running cluster takes two bootstraps, each of which applies the inventory to all hosts. With `secure: moving`
-in the inventory, the servers accept TLS and passwords as well as plain connections, and all clients start to use them.
-With `secure: true`, the servers refuse everything else. An interrupted run continues from the value that it finds in
-the inventory.
+in the inventory, the servers accept TLS and passwords as well as plain connections, and all clients start to use TLS
+and passwords. With `secure: true`, the servers refuse everything else. An interrupted run continues from the value that
+it finds in the inventory.
 
 A rotation replaces the certificate authority (CA) and the passwords in three steps, with a bootstrap after each. Its
-progress is stored in the "vault", the file with the cluster's secrets (see `security/vault.py`).
+progress is stored in the "vault", the file with the cluster's secrets (see `security/vault.py`). A CA with its
+passwords is a "generation". During a rotation the vault has two generations, and the first is the one in use.
 """
 
 from __future__ import annotations
@@ -38,7 +39,8 @@ AGAIN = "then run this again: it continues where it stopped"
 FRAMEWORKS = "framework-authentication"
 """The id of the safety check for frameworks without credentials.
 
-This operation overrides it, because the check cannot know which frameworks have been given a credential meanwhile.
+This operation overrides the check, because the check cannot know which frameworks have been given a credential
+meanwhile.
 """
 
 
@@ -78,8 +80,11 @@ class Secure(Operation[SecurePlan, Rotated]):
             self.change = SecureChange.ROTATE
         else:
             self.change = SecureChange.BOOTSTRAP
+        # Whether the command creates a new CA and new passwords.
         self.makes_keys = rotate or not is_secure or not vault.read(ClusterState(cluster.state_dir))
         self._pause = pause
+        # A safety check refuses to give clients certificates from a CA that they do not trust yet. A rotation that
+        # pauses stops before it does that, so the check is overridden.
         self.accepts = [LOST_AUTHORITY] if pause else []
         self.accepts_with = "secure --rotate" if rotate else "secure"
 
@@ -154,6 +159,7 @@ def list_unrotated_passwords(cluster: Cluster) -> list[str]:
         for name in authentication.credentials
         if not is_generated(cluster, name)
     ]
+    # `has_made_login` says whether mesosctl has generated ZooKeeper's credentials.
     if not has_made_login(cluster):
         kept.append("zookeeper.credentials")
     elif not cluster.can(Capability.TWO_PASSWORDS):
@@ -180,9 +186,11 @@ def rotate_secrets(context: ClusterWriter, *, pause: bool) -> Rotated:
         context.record_change("certificate authority and passwords")
 
     while True:
+        # Reading the inventory again also loads the vault in its new state.
         context = context.with_inventory(edit.read(context.cluster.path))
         _bootstrap(context)
         _update_zookeeper_acls(context.cluster)
+        # A single generation means that the old secrets have been dropped, which is the last step.
         if len(stored.generations) == 1:
             break
         if pause and uses_old_authority(stored):

@@ -1,8 +1,9 @@
 """The operations behind `mesosctl user add` and `mesosctl user remove`, for the users of a secured cluster.
 
-Each changes the list of users, and writes it to the "logins" files that masters, agents and Marathon read. No service
-restarts. A user's "level" says what the user may do; the level `deploy` is limited to certain groups of apps. Each
-change creates a new revision of the user's record, so that lists from different control machines can be merged.
+Each operation changes the list of users, and writes it to the "logins" files that masters, agents and Marathon read. No
+service restarts. A user's "level" says what the user may do; the level `deploy` is limited to certain groups of apps.
+Each change creates a new revision of the user's record, so that the lists on different operators' machines can be
+merged.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _DOCS = "docs/users.md"
 
 
 def _make_login_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return a host's logins files, or nothing if it is not installed yet. It then gets them from `bootstrap`."""
+    """Return a host's logins files. A host that is not installed yet gets none now, and `bootstrap` adds them later."""
     installed = facts.mesos.master or facts.mesos.agent or facts.mesos.marathon
     return logins.resources(cluster, host, facts) if installed else []
 
@@ -65,7 +66,8 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
         _require_enforcement(context.cluster)
 
         servers = [host.name for host in context.cluster.hosts if host.is_server]
-        # Only the servers know which changes other control machines have made to the users.
+        # Only the servers (the hosts of ZooKeeper, the masters and Marathon) know which changes other operators have
+        # made to the users.
         if context.facts.keys().isdisjoint(servers):
             raise MesosctlError(
                 f"{host_list(servers, 60)} cannot be reached; nothing was changed", fix="mesosctl check"
@@ -146,7 +148,10 @@ class AddUser(_ChangeUser):
 
 @dataclass
 class RemoveUser(_ChangeUser):
-    """Removes a user by clearing the password hash. Repeating it updates the hosts that missed the first removal."""
+    """Removes a user by clearing the password hash.
+
+    Running the command again updates the hosts that missed the first removal.
+    """
 
     action = "user remove"
     name: str

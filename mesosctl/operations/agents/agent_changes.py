@@ -4,8 +4,8 @@ Two things are checked. An agent may not be given fewer resources than its tasks
 ends the agent's tasks, the agent must have been drained first. Each violation becomes a "refusal", a `Problem` that
 stops the operation.
 
-If no master answers, the run continues, because it may be the one that repairs the masters. The safety checks that need
-no master have already refused what would lose tasks or volumes.
+If no master answers, the run continues, because this run may be the one that repairs the masters. Other safety checks,
+which need no master, have already refused changes that would lose tasks or volumes.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from mesosctl.clients.master import Agent
 
 RESOURCES_IN_USE = "agent-resources"
+"""The id of the refusal for an agent that would get fewer resources than are in use."""
 
 
 class ChangedAgent(NamedTuple):
@@ -34,12 +35,14 @@ class ChangedAgent(NamedTuple):
 
     host: Host
     reconfiguration: Reconfiguration
+    """What happens to the agent's id and tasks (its `fate`), and why."""
     amounts: dict[str, str]
     """The new amount of each resource that changes, by name. It is "" if the agent will no longer have the resource."""
 
     @property
     def must_be_drained(self) -> bool:
         """Whether the change cuts the agent off from its running tasks, so that they must be moved away first."""
+        # A DRAINED agent keeps its id, but its tasks could not reconnect. A RENEWED one becomes a new agent.
         return self.reconfiguration.fate in (Fate.DRAINED, Fate.RENEWED)
 
 
@@ -65,8 +68,8 @@ def find_agent_refusals(context: ClusterReader) -> list[Problem]:
 def find_refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
     """Yield a refusal for each agent whose resources, attributes or name would change.
 
-    This is for a run that reconfigures agents without upgrading them. The release that they keep may not start with
-    such a change.
+    This is for a run that reconfigures agents without upgrading them. An agent of an older release may fail to start
+    after such a change.
     """
     for host in context.limit.hosts:
         if (facts := context.facts.get(host.name)) and compare_agent_flags(context.cluster, host, facts).all:
@@ -77,7 +80,8 @@ def find_refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
 def compare_agent_flags(cluster: Cluster, host: Host, facts: Facts) -> Changes:
     """Return how the inventory would change the resources, attributes and name of an agent that has run before.
 
-    The result is empty if the agent has rejected its current flags, because changing those back is always safe.
+    The result is empty if the agent keeps exiting because its installed flags differ from those with which it
+    registered. Changing those flags back is always safe.
     """
     agent = facts.mesos.agent
     if not (host.has(Role.AGENT) and agent and agent.started):
@@ -99,6 +103,7 @@ def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgen
     old_amounts, new_amounts = (
         offered.parse_amounts(flag_values.get("resources", "")) for flag_values in (facts.mesos.agent.flags, flags)
     )
+    # A name may have a role, as in `mem(db)`. The agent detects the amounts of `DETECTED` unless its flags set them.
     declared = {name.partition("(")[0] for name in new_amounts}
     detected = {name for name in DETECTED if name not in declared}
 

@@ -26,6 +26,7 @@ TIMEOUT = 600.0
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrainPlan(Plan):
     moves: drain_plan.Moves
+    """The agent, and for each app that has tasks there, how those tasks will be moved."""
 
 
 @dataclass
@@ -99,7 +100,10 @@ def find_drained_hosts(context: ClusterReader) -> dict[str, str]:
 def open_drain(
     context: ClusterReader, host: Host, timeout: float = TIMEOUT, *, waits_for_room: bool = True
 ) -> Iterator[Drain]:
-    """Connect to the master and to Marathon, and provide a `Drain` for this host."""
+    """Connect to the master and to Marathon, and provide a `Drain` for this host.
+
+    Unless `waits_for_room` is set, the drain kills tasks for which no other agent has room.
+    """
     with context.apis() as apis:
         marathon = apis.marathon if context.cluster.with_role(Role.MARATHON) else None
         yield Drain(apis.master(), marathon, context.cluster, host, timeout, waits_for_room=waits_for_room)

@@ -1,7 +1,8 @@
 """Finds the tasks and persistent volumes on the hosts that an operation, such as `reset`, is about to empty.
 
 The operation shows them to the operator before it asks for confirmation. The result for one host is a `Holdings`: its
-tasks, its volumes, and the destroyed volumes that are still in its trash.
+tasks, its volumes, and its "trash", where the data of destroyed volumes is kept for a while. `apis.trash()` is the
+client that asks the agents for all three.
 """
 
 from __future__ import annotations
