@@ -39,11 +39,12 @@ def find_masters_to_update(context: ClusterReader) -> list[Host]:
     They would otherwise refuse an agent that gets its first credential in this run. The result is empty if no selected
     agent gets its first credential.
     """
-    cluster, facts, selected = context.cluster, context.facts, {host.name for host in context.limit.hosts}
+    cluster, facts = context.cluster, context.facts
+    selected = {host.name for host in context.limit.hosts}
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in selected and host.name in facts]
-    if not logins.agents_have_own_credentials(cluster) or all(
-        _has_credential(cluster, host, facts[host.name]) for host in agents
-    ):
+    if not logins.agents_have_own_credentials(cluster):
+        return []
+    if all(_has_credential(cluster, host, facts[host.name]) for host in agents):
         return []
 
     outside = [host for host in cluster.with_role(Role.MASTER) if host.name in facts.keys() - selected]

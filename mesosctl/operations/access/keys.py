@@ -269,7 +269,8 @@ def _plan_key_change(context: ClusterReader, keys: Keys, steps: Sequence[Step]) 
 
     The plan always counts as a change, because this machine's key files may have to change even if no host does.
     """
-    return replace(plan_steps(replace(context.with_keys(keys), diff=True), steps, ""), changes_this_machine=True)
+    context_with_diffs = replace(context.with_keys(keys), diff=True)
+    return replace(plan_steps(context_with_diffs, steps, question=""), changes_this_machine=True)
 
 
 def _install_and_try(context: ClusterWriter, keys: Keys) -> Report:

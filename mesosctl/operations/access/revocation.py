@@ -41,14 +41,14 @@ def confirm_revocation(context: ClusterReader, keys: Keys, report: Report) -> No
     updated_hosts = [host for host in context.limit.hosts if host.name not in report.failures]
     key_search = search_hosts(context.with_keys(keys).on(*updated_hosts), keys)
     revoked = {extract_key(line) for line in _format_revoked_keys(context, keys).splitlines()}
-    accepted: dict[str, list[KeyPlace]] = {}
+    accepted_places: dict[str, list[KeyPlace]] = {}
     for place in key_search.places:
         if place.is_accepted and place.key in revoked:
-            accepted.setdefault(place.host, []).append(place)
+            accepted_places.setdefault(place.host, []).append(place)
 
     for name in (host.name for host in updated_hosts):
-        if name in accepted:
-            report.hosts[name].failure = _make_still_accepted_failure(accepted[name])
+        if name in accepted_places:
+            report.hosts[name].failure = _make_still_accepted_failure(accepted_places[name])
         elif name in key_search.unsearched:
             report.hosts[name].failure = _make_unsearched_failure(key_search.unsearched[name])
         else:

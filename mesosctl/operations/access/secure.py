@@ -116,7 +116,8 @@ class Secure(Operation[SecurePlan, Rotated]):
 
         secured = context.with_inventory(edit.with_secure(cluster.path, MOVING if is_running else True))
         plan = plan_steps(secured, steps, f"Secure the cluster {cluster.name}?")
-        return SecurePlan(**replace(plan, changes_this_machine=True).fields(), is_running=is_running)
+        plan = replace(plan, changes_this_machine=True)
+        return SecurePlan(**plan.fields(), is_running=is_running)
 
     def preview(self, plan: SecurePlan, context: ClusterReader) -> SecurePlan:
         """Complete the plan with a dry run. Unless this is a plain bootstrap, stop if the dry run fails on any host."""
@@ -154,19 +155,19 @@ def list_unrotated_passwords(cluster: Cluster) -> list[str]:
     if not (authentication and cluster_vault):
         return []
 
-    kept = [
+    unrotated = [
         f"mesos.authentication.credentials.{name}"
         for name in authentication.credentials
         if not is_generated(cluster, name)
     ]
     # `has_made_login` says whether mesosctl has generated ZooKeeper's credentials.
     if not has_made_login(cluster):
-        kept.append("zookeeper.credentials")
+        unrotated.append("zookeeper.credentials")
     elif not cluster.can(Capability.TWO_PASSWORDS):
-        kept.append("ZooKeeper's password (Apache Mesos cannot accept two)")
+        unrotated.append("ZooKeeper's password (Apache Mesos cannot accept two)")
     if cluster.marathon.flags.get("http_credentials") != f"{OPERATOR}:{cluster_vault.passwords[OPERATOR]}":
-        kept.append("marathon.flags.http_credentials")
-    return kept
+        unrotated.append("marathon.flags.http_credentials")
+    return unrotated
 
 
 def uses_old_authority(stored: Vault | None) -> bool:

@@ -48,9 +48,11 @@ class ChangedAgent(NamedTuple):
 
 def find_agent_refusals(context: ClusterReader) -> list[Problem]:
     """Return the refusals for all selected agents whose configuration changes, or none if no master answers."""
-    surveyed = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in context.facts)
+    reached_agents = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in context.facts)
     changed = [
-        change for host in surveyed if (change := find_agent_change(context.cluster, host, context.facts[host.name]))
+        change
+        for host in reached_agents
+        if (change := find_agent_change(context.cluster, host, context.facts[host.name]))
     ]
     if not changed:
         return []
@@ -100,16 +102,15 @@ def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgen
         return None
 
     flags = agent_flags(cluster, host, facts)
-    old_amounts, new_amounts = (
-        offered.parse_amounts(flag_values.get("resources", "")) for flag_values in (facts.mesos.agent.flags, flags)
-    )
+    old_amounts = offered.parse_amounts(facts.mesos.agent.flags.get("resources", ""))
+    new_amounts = offered.parse_amounts(flags.get("resources", ""))
     # A name may have a role, as in `mem(db)`. The agent detects the amounts of `DETECTED` unless its flags set them.
     declared = {name.partition("(")[0] for name in new_amounts}
-    detected = {name for name in DETECTED if name not in declared}
+    still_detected = {name for name in DETECTED if name not in declared}
 
     # Resources that the agent detects by itself are not compared. But setting only `mem(db)` also turns off the
     # detection of unreserved memory, so that counts as a change of `mem`.
-    names = sorted({*old_amounts, *new_amounts, *DETECTED} - detected) if old_amounts != new_amounts else []
+    names = sorted({*old_amounts, *new_amounts, *DETECTED} - still_detected) if old_amounts != new_amounts else []
     amounts: dict[str, str] = {}
     for name in names:
         if name not in old_amounts or old_amounts[name] != new_amounts.get(name):
@@ -135,9 +136,11 @@ def find_change_problems(cluster: Cluster, change: ChangedAgent, agents: Sequenc
     if change.must_be_drained and agent.connected and not agent.deactivated:
         yield refuse_undrained_agent(cluster, change.host, change.reconfiguration)
 
+    # The resources that tasks and reservations hold, as pairs of name and value.
     held = [offered.parse_resource_json(resource) for resource in agent.held]
     for name, amount in change.amounts.items():
-        if needed := agent_identity.describe_excess([value for held_name, value in held if held_name == name], amount):
+        held_values = [value for held_name, value in held if held_name == name]
+        if needed := agent_identity.describe_excess(held_values, amount):
             text = f"{name} would be reduced to {amount or 'nothing'}, but tasks and reservations there hold {needed}"
             fix = (
                 "keep at least that, or free it first: `mesosctl drain HOST` moves the tasks, and "

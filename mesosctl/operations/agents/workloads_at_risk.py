@@ -35,7 +35,8 @@ def list_workloads_at_risk(context: ClusterReader) -> list[Holdings]:
         with context.apis() as apis:
             reports = {agent.host: agent for agent in apis.trash().holdings(running, measure=True)}
 
-    cluster, holdings = context.cluster, []
+    cluster = context.cluster
+    holdings = []
     for name, host_facts in facts.items():
         report = reports.get(name)
         if report is None or report.error:
@@ -43,8 +44,10 @@ def list_workloads_at_risk(context: ClusterReader) -> list[Holdings]:
         # An agent without a trash does not know about the data that volume imports have set aside on its disk.
         elif not cluster.can(Capability.TRASH):
             report = replace(report, trash=_read_holdings_from_facts(name, host_facts, None).trash)
-        directories = work_dir(host_facts.mesos.agent) or (cluster.agent(cluster.host(name)).work_dir,)
-        holdings.append(replace(report, work_dir=directories[0]))
+        # Prefer the work directory that is configured on the host to the one in the inventory.
+        configured = work_dir(host_facts.mesos.agent)  # a tuple with one path or none
+        directory = configured[0] if configured else cluster.agent(cluster.host(name)).work_dir
+        holdings.append(replace(report, work_dir=directory))
     return holdings
 
 
