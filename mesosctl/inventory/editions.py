@@ -2,12 +2,19 @@
 
 An edition is a numbered set of default settings, which an inventory selects with a line such as `defaults: 2`. A
 released edition never changes, so that a newer mesosctl does not change a running cluster. Better defaults go into the
-next edition. A key that the inventory sets always wins. A default that the cluster cannot support is left out, with a
-note.
+next edition. A key that the inventory sets always wins. A default that the cluster cannot support is "left out": it is
+not applied, and the operator gets a note with the reason.
 
-If an inventory with lists of hosts names no edition, only the hosts can tell which one it has (see `edition_choice`).
-So the first edition is applied while the file is read, and `apply_edition` later adds or removes the others. Those
-later editions must therefore not set a key, such as `secure`, from which other settings are derived during reading.
+An inventory with lists such as `masters` and `agents` need not name an edition. Only the hosts can then tell which one
+the cluster has (see `edition_choice`). So the first edition is applied while the file is read, and `apply_edition`
+later adds or removes the others. Those later editions must therefore not set a key, such as `secure`, from which other
+settings are derived during reading.
+
+`cluster.origins` records what became of each key that has a default:
+
+    overridden   the inventory sets the key itself
+    edition      the key has the edition's value
+    left_out     the cluster cannot support the default, with the reason
 """
 
 from __future__ import annotations
@@ -29,7 +36,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.tasks.sections.ingress import Ingress
 
 LONGEST_TASK_USER = 20
-"""The longest `task_user` that leaves room for a group's hash in the 32 characters of a user name."""
+"""The longest `task_user` to which the hash of a Marathon group can be appended within a user name's 32 characters."""
 
 
 @frozen()
@@ -81,7 +88,8 @@ def _need_capability(capability: Capability) -> Need:
     return Need(lambda cluster: cluster.can(capability), "only the bundled runtime supports that")
 
 
-# Other distributions may run a Marathon that lacks the feature, and an inventory does not say which one they run.
+# Only mesosctl's bundled runtime has KNOWN_FLAGS. Other distributions of Mesos may run a Marathon that lacks a feature,
+# and an inventory does not say which Marathon they run.
 _KNOWN_MARATHON = _need_capability(Capability.KNOWN_FLAGS)
 _SECRETS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if the inventory sets it")
 _INGRESS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if you remove it from optional_roles")
@@ -132,15 +140,15 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("tasks.enforce_cpus", True, (_need_capability(Capability.TASK_LIMITS),)),
         Default("tasks.limit_swap", True, (_need_capability(Capability.TASK_LIMITS),)),
         Default("docker.live_restore", True, (_need_capability(Capability.DOCKER_RESTART),)),
-        # A Marathon that the operator has installed must not get this default. Only its host can tell whether it is
-        # one, so `tasks.marathon` handles that.
+        # This default must not reach a Marathon that the operator has installed. Only the host can tell who installed
+        # its Marathon, so `tasks.marathon` makes that exception.
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode"),
     ),
 }
 """What each edition adds to the one before it. For a new edition, also raise `LATEST_EDITION`."""
 FIRST, LATEST = FIRST_EDITION, LATEST_EDITION
 _OWN_SECTIONS = {"ingress": Ingress}
-"""The sections that have defaults, but are stored in `Cluster.own` instead of in a field of the cluster."""
+"""The sections that have defaults, but are not fields of the cluster. They are in the mapping `Cluster.own`."""
 
 
 def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
@@ -161,12 +169,13 @@ def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> Decl
 def apply_edition(cluster: AnyCluster, number: int) -> AnyCluster:
     """Return the cluster with the defaults of edition `number`. It must already have those of the first edition.
 
-    The defaults of all later editions are removed first, so this can also go back to an earlier edition.
+    The defaults of all editions after the first are removed beforehand, so this can also go back to an earlier edition.
     """
     later = [default for edition, defaults in EDITIONS.items() if edition > FIRST for default in defaults]
     later_keys = {default.key for default in later}
 
-    # This includes the first edition's value of any key that a later edition changes.
+    # Removing a later edition's default unsets its key. So if the first edition has a value for that key too, it must
+    # be applied again.
     to_apply: list[Default] = []
     for edition, defaults in EDITIONS.items():
         if edition <= number:
@@ -196,9 +205,7 @@ def _with_defaults(cluster: AnyCluster, defaults: Iterable[Default]) -> AnyClust
 
 
 def _without_defaults(cluster: AnyCluster, defaults: Sequence[Default]) -> AnyCluster:
-    """Return the cluster with those of these defaults unset that an edition had applied, and without the notes on
-    them.
-    """
+    """Undo these defaults: unset each key that an edition has set, and drop the notes on those that were left out."""
     keys, origins = {default.key for default in defaults}, cluster.origins
     for default in defaults:
         if default.key in origins.edition:
@@ -210,7 +217,7 @@ def _without_defaults(cluster: AnyCluster, defaults: Sequence[Default]) -> AnyCl
 def without_unsupported_ingress(cluster: DeclaredCluster) -> DeclaredCluster:
     """Return the cluster without the role ingress, if that role is optional and the distribution may not support it.
 
-    A host that has no other role keeps it.
+    A host that has no other role keeps the role ingress.
     """
     ingress = {Role.INGRESS}
     if Role.INGRESS not in cluster.optional_roles or _INGRESS.is_met(cluster) or not cluster.with_role(Role.INGRESS):

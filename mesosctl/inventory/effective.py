@@ -70,6 +70,7 @@ def list_effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, in
     `lines` has the line of each key that the inventory sets, as in `Loaded.lines`.
     """
     listing = _Listing(cluster, lines)
+    # These sections are named after a role, such as `ingress`, and are not fields of the cluster.
     component_settings = {role: cluster.settings(section.model) for role, section in OWN.items()}
     settings: list[EffectiveSetting] = []
     for name, key in INVENTORY.keys.items():
@@ -91,8 +92,9 @@ class _Listing:
         self._mask = Mask(cluster)
 
     def list_value(self, path: KeyPath, value: Any, default: Any, kind: object = None) -> Iterator[EffectiveSetting]:
-        """Yield the setting at `path`. For a section, or a mapping such as `flags`, yield a setting for each key in
-        it.
+        """Yield the setting at `path`, or a setting for each key if it is a section or a mapping such as `flags`.
+
+        `default` is the key's built-in default, and `kind` describes the type of its value.
         """
         if isinstance(kind, Section) and value is not None:
             for name, key in kind.keys.items():
@@ -106,8 +108,8 @@ class _Listing:
             yield self._make_setting(path, value, is_built_in=value == default, line=self._lines.get(path))
 
     def list_host(self, host: Host) -> Iterator[EffectiveSetting]:
-        """Yield a host's address, roles, ZooKeeper id and SSH settings, and the agent settings that are specific to
-        it.
+        """Yield a host's address, roles, ZooKeeper id and SSH settings, and the agent settings specific to that
+        host.
         """
         path = ("hosts", host.name)
         line = self._lines.get(path)
@@ -133,9 +135,7 @@ class _Listing:
     def _make_setting(
         self, path: KeyPath, value: Any, *, line: int | None, is_built_in: bool = False
     ) -> EffectiveSetting:
-        """Return the setting at `path` with its origin, and with its value hidden if it is a flag that may hold a
-        secret.
-        """
+        """Return the setting at `path` with its origin. The value of a flag that may hold a secret is hidden."""
         key, origins = ".".join(path), self._cluster.origins
         is_flag = path[-2:-1] in (("flags",), ("settings",))
         is_secret = is_flag and (path[-1] in _JSON_FLAGS or holds_secret(path[-1], str(value)))
@@ -145,6 +145,7 @@ class _Listing:
         if line:
             return EffectiveSetting(key=key, value=shown, origin=Origin.INVENTORY, line=line)
         if key in origins.edition:
+            # The edition's default may apply to the cluster, but not to some hosts that cannot support it.
             hosts = [host for default in left_out for host in default.hosts]
             note = f"left out on {', '.join(hosts)}" if hosts else ""
             return EffectiveSetting(key=key, value=shown, origin=Origin.EDITION, note=note)
@@ -153,12 +154,13 @@ class _Listing:
         return EffectiveSetting(key=key, value=shown, origin=Origin.BUILT_IN if is_built_in else Origin.DERIVED)
 
     def _to_json(self, value: Any) -> Any:
-        """Return a value of the model as JSON, with secrets masked, and with a text of several lines replaced by its
-        length.
+        """Return a value of the model as JSON. Secrets are masked, and a multi-line text is replaced by its line
+        count.
         """
         if value is None or isinstance(value, bool | int | float):
             return value
         if isinstance(value, Secret):
+            # A secret that is written into the inventory itself has no reference such as `env:NAME` to show.
             return _HIDDEN if value.reference == LITERAL else value.reference
         if isinstance(value, Mapping):
             return {name: self._to_json(item) for name, item in value.items()}

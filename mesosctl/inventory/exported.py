@@ -1,8 +1,8 @@
 """Handles "exported" inventories, which a playbook has generated from Ansible's variables for mesosctl's commands.
 
 Playbooks never read the exported file. So if a command changes only that file, the next playbook would undo the change.
-This module recognizes such a file, tells the operator what to repeat in Ansible's inventory, and keeps a new export
-from dropping `lost_hosts`, the addresses of former hosts that the cluster blocks.
+This module recognizes such a file, and tells the operator what to repeat in Ansible's inventory. It also keeps a new
+export from dropping `lost_hosts`, the addresses of former hosts that the cluster blocks.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ def is_exported(data: bytes) -> bool:
 
 
 def make_reminder(before: DeclaredCluster, after: DeclaredCluster) -> str:
-    """Return a warning that lists what to repeat in Ansible's inventory, after a command has edited the exported
-    one.
+    """Return a warning that lists what to repeat in Ansible's inventory after a command has edited the exported
+    file.
     """
     steps = "; ".join(_describe_changes(before, after)) or "make the same change in mesosctl_cluster"
     return f"warning: playbooks do not read {after.path.name}. Before the next one runs, {steps}"

@@ -1,6 +1,4 @@
-"""Finds the inventory file, or Marathon's address, that a command should use: from an option or from the
-environment.
-"""
+"""Finds the inventory file or Marathon's address for a command, from an option or from the environment."""
 
 from __future__ import annotations
 
@@ -31,7 +29,5 @@ def find_inventory(named: str | None = None) -> Path:
 
 
 def find_marathon(named: str | None = None) -> str | None:
-    """Return the address `named`, or else the one in MESOSCTL_MARATHON. None means that the inventory should be
-    used.
-    """
+    """Return the address `named`, or else the one in MESOSCTL_MARATHON. None means that the inventory must be used."""
     return named or os.environ.get(MARATHON_VARIABLE) or None

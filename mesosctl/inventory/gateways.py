@@ -1,8 +1,8 @@
 """Supports several hosts behind one address, a "gateway" that forwards a different SSH port to each of them.
 
-The cluster record, which the servers keep, identifies a host by its "entry", the address under which the inventory
-lists it. Hosts behind a gateway would all have the same entry, so each gets a generated one, such as
-`ip-127-0-0-1-2201`.
+mesosctl identifies a host by its "entry", the address under which the inventory lists it. Hosts behind a gateway would
+all have the same entry, so each gets a generated one, such as `ip-127-0-0-1-2201`. At this stage a host's entry is its
+`address`.
 """
 
 from __future__ import annotations
@@ -29,14 +29,17 @@ def separate_forwarded_hosts(hosts: Sequence[Host]) -> tuple[Host, ...]:
     behind: set[str] = set()
     for host in direct:
         is_gateway = ports_per_address[host.entry.lower()] > 1
-        # Two hosts at the same port are a mistake. Leave them, so that the checks report the address as it was written.
+        # Two hosts at the same port are a mistake. Leave them unchanged, so that the later checks report the address as
+        # the operator wrote it.
         if is_gateway and hosts_per_port[host.entry.lower(), host.ssh.port] == 1:
             behind.add(host.name)
 
-    # If only one host remains behind a gateway, it is recognized by its name, which still contains the port.
+    # If all other hosts behind a gateway were removed, the last one is recognized by its name, which still contains the
+    # port.
     behind |= {host.name for host in direct if host.name == forwarded_name(host.entry, host.ssh.port)}
 
     def with_own_entry(host: Host) -> Host:
+        # The port is now part of `ssh.address`, so `ssh.port` goes back to its default.
         ssh = replace(host.ssh, address=f"{bracket_ipv6(host.entry)}:{host.ssh.port}", port=Ssh().port)
         return replace(host, address=forwarded_name(host.entry, host.ssh.port), ssh=ssh)
 

@@ -2,7 +2,7 @@
 
 An entry of `host_settings` is either for the one host that it is named after, or for a "set" of hosts that it lists
 under `hosts`. A host's settings come in layers, and each overrides the one before: first `mesos.agent`, then the sets
-that list the host, and then its own entries in `host_settings` and in the top-level `hosts`.
+that list the host, and then the host's own entries in `host_settings` and in the top-level `hosts`.
 """
 
 from __future__ import annotations
@@ -62,6 +62,7 @@ _KEYS_WITHOUT_FIELD = (
         example="10.0.0.11",
     ),
 )
+"""The keys of an entry that are not declared on `Host`. Each has a name, a type and a description for users."""
 ENTRY = Section(Host, keys=(*_KEYS_WITHOUT_FIELD, *_OVERRIDES.values()))
 HOST_SETTINGS = MapOf(
     Text("a host's name or address, or a name for a set of hosts", r"[A-Za-z0-9:][A-Za-z0-9:._-]*"),
@@ -79,7 +80,8 @@ def apply_to_hosts(
     """
     hosts_by_word = {word: host for host in hosts for word in (host.address, host.name)}
 
-    # Collect the two layers of each host. A layer has the values of each of its entries, by the entry's path.
+    # Collect two layers for each host: that of its sets, and its own. A layer maps the path of each entry, such as
+    # ("host_settings", "large"), to that entry's values.
     set_layers: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
     own_layers: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
     for name, values in entries.items():
@@ -99,7 +101,7 @@ def _collect_addresses(
 ) -> dict[str, str]:
     """Return the `address` that an entry of `host_settings` gives each host, by the host's name.
 
-    An address for a set, or one that another host has, is reported and left out.
+    An address for a set, or one that another host has, is reported and ignored. `by_name_or_address` has all hosts.
     """
     addresses: dict[str, str] = {}
     for name, values in entries.items():
@@ -121,17 +123,17 @@ def _collect_addresses(
 
 
 def _with_address(host: Host, address: str) -> Host:
-    """Return the host with the address at which the other hosts reach it. SSH keeps using the address that it had."""
+    """Return the host with the address at which the other hosts reach it.
+
+    SSH keeps using the address under which the inventory lists the host. That is kept as `place.entry`.
+    """
     if address == host.address:
         return host
     return replace(host, address=address, place=ClusterAddress(entry=host.address, ip=address, kind=AddressKind.GIVEN))
 
 
 def _resolve_members(name: str, values: Values, by_word: Mapping[str, Host], reader: SettingsReader) -> Iterator[Host]:
-    """Yield the hosts that the entry `name` of `host_settings` applies to, and report unknown ones.
-
-    `by_word` has every host under its name and under its address.
-    """
+    """Yield the hosts that the entry `name` of `host_settings` applies to, and report unknown ones."""
     is_set = "hosts" in values
     for index, member in enumerate(values.get("hosts", (name,))):
         words = host_range.expand(member) if is_set else [member]
@@ -177,8 +179,9 @@ def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader:
 
 
 def _flatten_settings(values: Values) -> Iterator[tuple[KeyPath, Any]]:
-    """Yield (path, value) for each setting of an entry. Each key of a mapping is a setting, so that mappings are
-    merged.
+    """Yield (path, value) for each setting of an entry.
+
+    Each key of a mapping such as `flags` is a setting of its own, so that the mappings of several entries are merged.
     """
     for key in (key for key in _OVERRIDES if key in values):
         if isinstance(values[key], Mapping):

@@ -38,9 +38,7 @@ def _check_prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: Se
 
 
 def _check_acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:
-    """Report ACME without consent to its terms, and warn of more ingress hosts than Let's Encrypt's rate limit
-    allows.
-    """
+    """Report ACME without consent to its terms, and warn if the ingress hosts exceed Let's Encrypt's rate limit."""
     if settings.acme and not settings.acme.accept_terms:
         message = "an ACME server issues certificates only if you agree to its terms of service"
         reader.complain(("ingress", "acme", "accept_terms"), message, expected="true, or no ingress.acme")
@@ -55,6 +53,7 @@ def _check_acme(settings: Ingress, host_count: int, reader: SettingsReader) -> N
 def _check_certificates(settings: Ingress, reader: SettingsReader) -> None:
     """Report the operator's own certificates that are unusable, and warn of those whose chain lacks an issuer."""
     for index, secret in enumerate(settings.certificates):
+        # A certificate's file is a secret, which some commands do not load.
         if not reader.require_secrets or secret.value is None:
             continue
         path = ("ingress", "certificates", str(index))

@@ -1,7 +1,8 @@
 """Generates the inventory that `mesosctl init` writes, from the hosts on its command line.
 
-The hosts are parsed, named and given roles. The text then lists them, selects the latest edition of the defaults, and
-shows other common keys as comments. Invalid arguments raise UsageError.
+The hosts are parsed, named and given roles. An "entry" is one parsed `[NAME=][USER@]ADDRESS[:PORT]`. The text of the
+inventory then lists the hosts, and selects the latest "edition", a numbered set of default settings. It shows the other
+"common" keys, those that most operators need, as comments. Invalid arguments raise UsageError.
 """
 
 from __future__ import annotations
@@ -32,10 +33,11 @@ from mesosctl.shared.durable_folders import sync_folder
 _ENSEMBLE = 3
 """How many hosts run ZooKeeper, a master and Marathon by default, if there are at least that many."""
 _INGRESSES = 2
-"""How many hosts get the role ingress by default. With two, a client can fall back to the other.
+"""How many hosts get the role ingress (the load balancer) by default. With two, a client can fall back to the other.
 
-They are the first hosts, which are the masters. These keep the addresses that DNS points at, and reboot one at a time.
-In a larger cluster, they also run no task that could occupy a service port.
+The role goes to the first hosts, which are the masters. Masters suit it because their addresses, which DNS points at,
+do not change, and because they reboot one at a time. In a larger cluster, they also run no task that could occupy a
+service port.
 """
 
 
@@ -104,8 +106,9 @@ def expand_ranges(arguments: Sequence[str]) -> list[str]:
 
 
 def _name_hosts(entries: Sequence[HostEntry], *, are_named_after_address: bool) -> tuple[GivenHost, ...]:
-    """Return a host for each entry, with a default for a missing name, user or port. Raise UsageError for duplicate
-    names.
+    """Return a host for each entry, with defaults for a missing name, user or port.
+
+    Raise UsageError for duplicate names.
     """
     taken = {entry.name for entry in entries if entry.name}
     hosts = []
@@ -176,6 +179,7 @@ def generate_inventory(
         *_format_hosts(hosts, roles, user, port),
     ]
 
+    # An ingress that the operator did not ask for is optional, so that hosts which cannot run it are not refused.
     if roles[Role.INGRESS] and Role.INGRESS not in listed and not domains:
         lines += ["", *format_comment(INVENTORY.keys["optional_roles"].doc, ""), "optional_roles: [ingress]"]
     if secure:
@@ -232,9 +236,11 @@ def _assign_roles(
 ) -> dict[Role, Sequence[GivenHost]]:
     """Return the hosts of each role, using `listed` where the operator has chosen them.
 
-    By default, the first three hosts run ZooKeeper, a master and Marathon, or only the first if there are fewer. Hosts
-    without any other role are agents. If that leaves no agent, or the cluster has at most three hosts and no listed
-    masters, all hosts are agents, unless agents were listed.
+    By default, the first three hosts run ZooKeeper, a master and Marathon. With fewer than three hosts, only the first
+    does. Hosts without any other role are agents.
+
+    Unless agents were listed, all hosts become agents in two cases: if no host is left over to be an agent, and if the
+    cluster has at most three hosts and no listed masters.
     """
     masters = listed.get(Role.MASTER) or hosts[: _ENSEMBLE if len(hosts) >= _ENSEMBLE else 1]
     gets_ingress = needs_ingress or Role.MASTER not in listed
@@ -282,9 +288,7 @@ def find_usual_login(hosts: Sequence[GivenHost]) -> tuple[str, int]:
 
 
 def make_ssh_overrides(host: GivenHost, user: str, port: int) -> dict[str, object]:
-    """Return the `ssh` settings of a host that differ from the shared `user` and `port`. They are empty if none
-    differ.
-    """
+    """Return the `ssh` settings in which a host differs from the shared `user` and `port`, if any."""
     return {
         **({"user": host.user, "sudo": host.user != "root"} if host.user != user else {}),
         **({"port": host.port} if host.port != port else {}),
@@ -292,8 +296,8 @@ def make_ssh_overrides(host: GivenHost, user: str, port: int) -> dict[str, objec
 
 
 def _list_unset_ssh_keys(user: str, *, has_key: bool) -> dict[str, Section | str]:
-    """Return an example value for each common key of `ssh` that is not already written, and that is of use to this
-    user.
+    """Return an example value for each common key of `ssh` that the inventory does not set, and that `user` could
+    need.
     """
     ssh = INVENTORY.keys["ssh"].kind
     assert isinstance(ssh, Section)
@@ -312,8 +316,9 @@ def _comment_out_keys(keys: dict[str, Section | str], indent: str) -> list[str]:
 
 
 def _format_common_keys(name: str, kind: Section | str, indent: str) -> Iterator[str]:
-    """Yield the YAML lines of a key. `kind` is its value, or a section whose common keys are shown with example
-    values.
+    """Yield the YAML lines of a key.
+
+    `kind` is the key's value as text, or a section whose common keys are then shown with example values.
     """
     if isinstance(kind, str):
         yield f"{indent}{name}: {kind}"

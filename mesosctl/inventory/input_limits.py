@@ -1,7 +1,7 @@
 """Checks the inventory's `marathon.limits` and `mesos.master.limits`, which adjust the limits on what clients send.
 
-Marathon and the master would not start with an unknown limit, so `mesosctl.inventory.checks` has it reported here
-first.
+Marathon and the master would not start with an unknown limit, so `mesosctl.inventory.checks` calls this module to
+report the mistake beforehand.
 """
 
 from __future__ import annotations
@@ -15,8 +15,9 @@ from mesosctl.shared.master_limits import MASTER_LIMITS
 
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report limits that are unknown or fixed, and any limits if the cluster does not run mesosctl's bundled
-    runtime.
+    """Report limits that are unknown or cannot be changed.
+
+    Only mesosctl's bundled runtime has these limits, so with any other Mesos it is an error to set them at all.
     """
     for path, chosen, limits in (
         (("marathon", "limits"), cluster.marathon.limits, MARATHON_LIMITS),

@@ -1,8 +1,9 @@
 """Translates an inventory's lists of hosts, such as `masters: [10.0.0.11]`, into the equivalent `hosts` mapping.
 
-An entry of a list is `[NAME=][USER@]ADDRESS[:PORT]`, where the port is that of SSH. In `zookeepers` it may also be
-copied from a zk:// address or from zoo.cfg. The same host may be "mentioned" in several lists, and its entries are
-merged. A "gateway" is an address whose SSH ports are forwarded to different hosts.
+An entry of a list is `[NAME=][USER@]ADDRESS[:PORT]`, where the port is that of SSH. In `zookeepers` an entry may also
+be copied from a zk:// address or from zoo.cfg. The same host may be "mentioned" in several lists, and its entries are
+merged. A "gateway" is an address whose SSH ports are forwarded to different hosts. A `Mark` is a position in the file,
+and `LISTS` has the key of each role's list.
 
 The order of the lists means nothing. The hosts are sorted, so that reordering a list changes no file on any host.
 """
@@ -45,7 +46,8 @@ class _Listed:
 def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[str, Any]]:
     """Remove the lists from an inventory's values, and return the values that `hosts` would have, by host name.
 
-    The reader is told that each host is at its first entry, so that later problems with the host point to that line.
+    The position of each host's first entry is recorded in `reader`, so that later problems with the host point to that
+    line.
     """
     mentions = [_Mention(mark, role, entry) for role, key in LISTS.items() for entry, mark in values.pop(key, ())]
     mentions.sort(key=lambda mention: mention.mark)
@@ -54,6 +56,7 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
         _apply_zookeeper_parts(mention, values, reader)
     mentions = [_without_service_port(mention, values, reader) for mention in mentions]
     _refuse_other_client_ports(mentions, reader)
+    # If a list has errors, mark all hosts as unusable, so that later checks report no follow-up errors.
     if any(reader.is_invalid((key,)) for key in LISTS.values()):
         reader.invalidate(("hosts", ANY))
 
@@ -85,6 +88,7 @@ def name_of(address: str) -> str:
     if ":" not in address:
         return address
     name = "ip-" + address.replace(":", "-")
+    # A name must not end in a hyphen. An address that ends in `::` is the same with a 0 appended.
     return f"{name}0" if name.endswith("-") else name
 
 
@@ -134,8 +138,8 @@ def _apply_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: Se
 def _without_service_port(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> _Mention:
     """Return the mention without its port, if that is the port of the listed service and so cannot be sshd's.
 
-    The install guide writes a master as HOST:5050, for example. The usual port of another service is kept as the SSH
-    port, with a warning.
+    For example, a master is often written as HOST:5050. The usual port of another service is kept as the SSH port, with
+    a warning.
     """
     port, declared = mention.entry.port, _get_service_ports(values)
     if port == declared.get(mention.role):
@@ -163,7 +167,8 @@ def _get_service_ports(values: dict[str, Any]) -> dict[Role, int]:
 def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsReader) -> None:
     """If `zookeepers` was given as a zk:// address, report each port in it that is not ZooKeeper's client port.
 
-    The client port has been removed by now, and any other would be mistaken for the SSH port.
+    `_without_service_port` has already removed the client port. Any port that is left would be mistaken for the SSH
+    port.
     """
     servers = [mention for mention in mentions if mention.role is Role.ZOOKEEPER]
     if not any(server.entry.scheme for server in servers):
@@ -175,7 +180,10 @@ def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsRea
 
 
 def _merge_mentions(mentions: Sequence[_Mention], gateways: Collection[str], reader: SettingsReader) -> list[_Listed]:
-    """Return one host for all entries with the same address, or behind a gateway with the same address and port."""
+    """Merge the entries into hosts.
+
+    Entries belong to the same host if they have the same address or, behind a gateway, the same address and port.
+    """
     hosts: dict[tuple[str, int | None], _Listed] = {}
     entries = host_entry.resolve_named_entries([mention.entry for mention in mentions])
     for (mark, role, _), entry in zip(mentions, entries, strict=True):
@@ -202,7 +210,11 @@ def _merge_mentions(mentions: Sequence[_Mention], gateways: Collection[str], rea
 
 
 def _make_sort_key(listed: _Listed) -> tuple[bool, int, int, str, int]:
-    """Return a key that sorts the hosts with a master, ZooKeeper or Marathon first, and then by address and port."""
+    """Return a key that sorts the hosts with a master, ZooKeeper or Marathon first, and then by address and port.
+
+    The key's parts are: not such a host, the IP version, the IP address as a number, the host name, and the port. So
+    host names come before IP addresses.
+    """
     is_server, port = bool(listed.roles & {Role.MASTER, Role.ZOOKEEPER, Role.MARATHON}), listed.entry.port or 0
     try:
         address = ip_address(listed.entry.address)

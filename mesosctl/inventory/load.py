@@ -57,9 +57,9 @@ def load_inventory(
 ) -> DeclaredCluster:
     """Return the cluster that an inventory declares, or raise InvalidInventory with every problem.
 
-    Normally it is an error if the variable or file of a secret is missing. With `require_secrets=False`, such a secret
-    gets the value None instead. `uses_proxy=False` allows that only for the proxy's password, and
-    `copies_secrets=False` only for the secrets that mesosctl merely copies to hosts.
+    A secret refers to an environment variable or a file, and normally it is an error if that is missing. With
+    `require_secrets=False`, any such secret gets the value None instead. `uses_proxy=False` tolerates only a missing
+    password of the proxy, and `copies_secrets=False` only the missing secrets that mesosctl merely copies to hosts.
     """
     loaded = read(path, require_secrets=require_secrets, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
     if loaded.cluster is None:
@@ -110,7 +110,7 @@ def read_bytes(
 ) -> Loaded:
     """Like `read`, but for `data`, which is the present or future content of the file `path`.
 
-    `alone` adds hosts without any role, which no file can declare. It has their addresses by name.
+    `alone` has the addresses of extra hosts, by name. They are added without any role, which a file could not declare.
     """
     reader = SettingsReader(
         path.absolute().parent,
@@ -118,12 +118,14 @@ def read_bytes(
         require_logins=require_logins,
         uses_proxy=uses_proxy,
         copies_secrets=copies_secrets,
+        # This finds the right section for a key that was put into the wrong one.
         elsewhere=find_key_path,
     )
     source = Source(path, data, reader)
     cluster = _parse_cluster(source.text, path, reader, alone) if source.text is not None else None
 
-    # Invisible characters cause puzzling errors. To see whether they are the cause, read the text again as it looks.
+    # Invisible characters cause puzzling errors. To see whether they are the cause, read the text again as it looks on
+    # the screen, that is, without them.
     findings = list(reader.findings)
     if source.text and (invisible := list(find_invisible_characters(source.lines))[:MAX_INVISIBLE]):
         invisible_places = [
@@ -177,7 +179,7 @@ def _parse_cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping
 
     cluster = assemble_cluster(values, path, reader)
     check_cluster(cluster, reader)
-    # Add what earlier runs have learned from the hosts.
+    # Add what earlier commands have found out about the hosts, and have saved in the cluster's state folder.
     return learned.apply_to(cluster, learned.read(ClusterState(cluster.state_dir)))
 
 

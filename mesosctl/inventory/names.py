@@ -17,8 +17,8 @@ from mesosctl.settings.reader import SettingsReader
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report to the reader what would keep DNS names from working.
 
-    They need mesosctl's bundled runtime and a Marathon. If Marathon has a password, the cluster must be secured. No
-    host may have an address in `names.network`.
+    DNS names need mesosctl's bundled runtime and a Marathon. If Marathon has a password, the cluster must be secured.
+    No host may have an address in `names.network`.
     """
     key, disabled = ("names", "enabled"), "enabled: false"
     if not cluster.can(Capability.NAMES):

@@ -1,7 +1,8 @@
 """Writes the cluster's name into an inventory that has none.
 
-Until then, `mesosctl.inventory.unnamed` derives the name from the file's path and its masters. The name selects the
-cluster's state folder on this machine. Once it is in the file, the file can be moved and the masters can change.
+The name selects the cluster's state folder on this machine. As long as the inventory has no name,
+`mesosctl.inventory.unnamed` derives one from the file's path and its masters. Once the name is in the file, the file
+can be moved and the masters can change.
 """
 
 from __future__ import annotations
@@ -16,8 +17,9 @@ from mesosctl.model.state import ClusterState, read_lines_or_empty
 def persist_name(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
     """Write the derived name into an unnamed inventory. Return a message for the operator, or "" if there is none.
 
-    For a cluster that was named in this way, also keep the list of its servers in the state folder up to date. `is_new`
-    says that another edit has just written the name.
+    A cluster that was named in this way has a file `members` in its state folder, with the SSH routes to its ZooKeeper,
+    master and Marathon hosts. This function also keeps that file up to date. `is_new` says that another edit has just
+    written the name, so the file must be created.
 
     Several processes may call this at once. Raise MesosctlError if the cluster's state folder cannot be written.
     """

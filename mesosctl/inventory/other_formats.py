@@ -17,15 +17,11 @@ from mesosctl.settings.reader import UnplacedProblem
 
 _SECTION = re.compile(r"\[([\w:.-]+)\]")
 _LISTS = {str(role): key for role, key in LISTS.items()} | {"slave": "agents", "worker": "agents", "zk": "zookeepers"}
-"""The key of mesosctl's list of hosts, such as `agents`, for each word that may occur in the name of an Ansible
-group.
-"""
+"""For each word that may occur in the name of an Ansible group, the key of mesosctl's list, such as `agents`."""
 
 
 def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
-    """Return the problem that caused the syntax error at this position, or None if it is not one of the known
-    mistakes.
-    """
+    """Return the known mistake that caused the syntax error at this position, or None if it is none of them."""
     lines = dict(enumerate(text.splitlines(), start=1))
     content = {number: line.strip() for number, line in lines.items() if line.strip()[:1] not in ("", "#", ";")}
     if content and _SECTION.fullmatch(content[min(content)]):
@@ -41,7 +37,10 @@ def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
 
 
 def _suggest_lists(lines: list[str]) -> str:
-    """Return advice that shows the INI groups that are named after a role as mesosctl's lists, or else an example."""
+    """Return advice that rewrites the INI groups as mesosctl's lists.
+
+    Only groups that are named after a role are used. If there are none, the advice shows an example.
+    """
     lists: dict[str, list[str]] = {}
     key = None
     for line in lines:
@@ -49,6 +48,7 @@ def _suggest_lists(lines: list[str]) -> str:
             group = "" if ":" in section[1] else section[1].lower()  # [NAME:vars] and [NAME:children] list no hosts
             key = next((key for word, key in _LISTS.items() if word in group), None)
         elif key:
+            # A host's line is its name, followed by `variable=value` pairs.
             variables = {"name": line.split()[0], **dict(re.findall(r"""(\w+)=["']?([^\s"']+)""", line))}
             lists.setdefault(key, []).append(suggest_entry(variables))
     lists = lists or {"masters": ["10.0.0.11"], "agents": ["10.0.0.21"]}

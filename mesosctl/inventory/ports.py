@@ -49,7 +49,9 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _list_listening_ports(cluster: DeclaredCluster, host: Host, reader: SettingsReader) -> Iterator[Port]:
-    """Yield the ports on which a host's services listen. The port of sshd gets the path of the key that sets it
+    """Yield the ports on which a host's services listen.
+
+    Each port has the path of the inventory key that sets it. For sshd, that key depends on the host and is filled in
     here.
     """
     for port in list_listening_ports(cluster, host):
@@ -57,9 +59,7 @@ def _list_listening_ports(cluster: DeclaredCluster, host: Host, reader: Settings
 
 
 def ssh_path(host: Host, key: str, reader: SettingsReader) -> KeyPath:
-    """Return the path of the key that decides an SSH setting of a host: its own key if it has one, or else the shared
-    one.
-    """
+    """Return the path of the key that decides an SSH setting of a host: the host's own key, or else the shared one."""
     host_path = ("hosts", host.name, "ssh", key)
     return host_path if reader.has_value(host_path) else ("ssh", key)
 

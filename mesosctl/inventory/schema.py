@@ -15,7 +15,7 @@ def json_schema() -> dict[str, Any]:
     """
     schema = INVENTORY.schema()
 
-    # Keys such as `zookeeper` may hold a list of hosts instead of a section.
+    # Keys such as `zookeeper` may hold a list of hosts instead of a section. Its items are those of `zookeepers`.
     for role in ALSO_SECTIONS:
         section = schema["properties"][role]
         section["type"] = [*section["type"], "array", "string"]
