@@ -157,8 +157,10 @@ def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> Decl
     A cluster without any edition does not get them. It only records which defaults it lacks, in
     `origins.missing_defaults`.
     """
-    keys = (default.key for edition in EDITIONS.values() for default in edition if reader.mentions(default.path))
-    cluster = replace(cluster, origins=replace(cluster.origins, overridden=frozenset(keys)))
+    keys_in_inventory = (
+        default.key for edition in EDITIONS.values() for default in edition if reader.mentions(default.path)
+    )
+    cluster = replace(cluster, origins=replace(cluster.origins, overridden=frozenset(keys_in_inventory)))
 
     with_defaults = _with_defaults(cluster, EDITIONS[FIRST])
     if cluster.defaults:
@@ -222,7 +224,8 @@ def without_unsupported_ingress(cluster: DeclaredCluster) -> DeclaredCluster:
     ingress = {Role.INGRESS}
     if Role.INGRESS not in cluster.optional_roles or _INGRESS.is_met(cluster) or not cluster.with_role(Role.INGRESS):
         return cluster
-    hosts = tuple(replace(host, roles=host.roles - ingress or host.roles) for host in cluster.hosts)
+
+    hosts = tuple(replace(host, roles=(host.roles - ingress) or host.roles) for host in cluster.hosts)
     left_out = (*cluster.origins.left_out, LeftOut(key=key_of(Role.INGRESS), reason=_INGRESS.reason))
     return replace(cluster, hosts=hosts, origins=replace(cluster.origins, left_out=left_out))
 
@@ -246,4 +249,5 @@ def _replace_at_path(settings: Any, path: KeyPath, value: Any) -> Any:
         return MappingProxyType({flag: text for flag, text in settings.items() if flag != name})
     if isinstance(settings, Mapping):
         return MappingProxyType({**settings, name: value})
-    return replace(settings, **{name: _replace_at_path(getattr(settings, name), rest, value) if rest else value})
+    new_value = _replace_at_path(getattr(settings, name), rest, value) if rest else value
+    return replace(settings, **{name: new_value})

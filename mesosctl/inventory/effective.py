@@ -125,33 +125,36 @@ class _Listing:
             if line or name in ("user", "port", "sudo"):
                 yield self._make_setting(ssh_path, value, is_built_in=value == key.default, line=line)
 
+        # `origins` maps each such setting, as in ("zone",) or ("flags", "isolation"), to the key that has set it.
         for (name, *inner), origin in host.origins.items():
             value = getattr(host, name)[inner[0]] if inner else getattr(host, name)
             setting = self._make_setting((*path, name, *inner), value, line=self._lines.get(origin))
-            # For a value from `host_settings`, the note says which entry it comes from.
-            is_shared = origin[0] == host_settings.KEY
-            yield dataclasses.replace(setting, note=".".join(origin[:2])) if is_shared else setting
+            if origin[0] == host_settings.KEY:
+                entry_path = ".".join(origin[:2])  # such as `host_settings.large`
+                setting = dataclasses.replace(setting, note=entry_path)
+            yield setting
 
     def _make_setting(
         self, path: KeyPath, value: Any, *, line: int | None, is_built_in: bool = False
     ) -> EffectiveSetting:
         """Return the setting at `path` with its origin. The value of a flag that may hold a secret is hidden."""
         key, origins = ".".join(path), self._cluster.origins
-        is_flag = path[-2:-1] in (("flags",), ("settings",))
+        parent_key = path[-2] if len(path) > 1 else None
+        is_flag = parent_key in ("flags", "settings")
         is_secret = is_flag and (path[-1] in _JSON_FLAGS or holds_secret(path[-1], str(value)))
-        shown = _HIDDEN if is_secret else self._to_json(value)
+        shown_value = _HIDDEN if is_secret else self._to_json(value)
 
         left_out = [default for default in origins.left_out if default.key == key]
         if line:
-            return EffectiveSetting(key=key, value=shown, origin=Origin.INVENTORY, line=line)
+            return EffectiveSetting(key=key, value=shown_value, origin=Origin.INVENTORY, line=line)
         if key in origins.edition:
             # The edition's default may apply to the cluster, but not to some hosts that cannot support it.
             hosts = [host for default in left_out for host in default.hosts]
             note = f"left out on {', '.join(hosts)}" if hosts else ""
-            return EffectiveSetting(key=key, value=shown, origin=Origin.EDITION, note=note)
+            return EffectiveSetting(key=key, value=shown_value, origin=Origin.EDITION, note=note)
         if left_out:
-            return EffectiveSetting(key=key, value=shown, origin=Origin.LEFT_OUT, note=left_out[0].reason)
-        return EffectiveSetting(key=key, value=shown, origin=Origin.BUILT_IN if is_built_in else Origin.DERIVED)
+            return EffectiveSetting(key=key, value=shown_value, origin=Origin.LEFT_OUT, note=left_out[0].reason)
+        return EffectiveSetting(key=key, value=shown_value, origin=Origin.BUILT_IN if is_built_in else Origin.DERIVED)
 
     def _to_json(self, value: Any) -> Any:
         """Return a value of the model as JSON. Secrets are masked, and a multi-line text is replaced by its line

@@ -22,28 +22,30 @@ def separate_forwarded_hosts(hosts: Sequence[Host]) -> tuple[Host, ...]:
 
     The gateway and the forwarded port move to the host's `ssh.address`, so that only SSH uses them.
     """
-    direct = [host for host in hosts if not host.ssh.address]
-    hosts_per_port = Counter((host.entry.lower(), host.ssh.port) for host in direct)
+    without_ssh_address = [host for host in hosts if not host.ssh.address]
+    hosts_per_port = Counter((host.entry.lower(), host.ssh.port) for host in without_ssh_address)
     ports_per_address = Counter(address for address, _ in hosts_per_port)
 
-    behind: set[str] = set()
-    for host in direct:
+    names_behind_gateway: set[str] = set()
+    for host in without_ssh_address:
         is_gateway = ports_per_address[host.entry.lower()] > 1
         # Two hosts at the same port are a mistake. Leave them unchanged, so that the later checks report the address as
         # the operator wrote it.
         if is_gateway and hosts_per_port[host.entry.lower(), host.ssh.port] == 1:
-            behind.add(host.name)
+            names_behind_gateway.add(host.name)
 
     # If all other hosts behind a gateway were removed, the last one is recognized by its name, which still contains the
     # port.
-    behind |= {host.name for host in direct if host.name == forwarded_name(host.entry, host.ssh.port)}
+    names_behind_gateway |= {
+        host.name for host in without_ssh_address if host.name == forwarded_name(host.entry, host.ssh.port)
+    }
 
     def with_own_entry(host: Host) -> Host:
         # The port is now part of `ssh.address`, so `ssh.port` goes back to its default.
         ssh = replace(host.ssh, address=f"{bracket_ipv6(host.entry)}:{host.ssh.port}", port=Ssh().port)
         return replace(host, address=forwarded_name(host.entry, host.ssh.port), ssh=ssh)
 
-    return tuple(with_own_entry(host) if host.name in behind else host for host in hosts)
+    return tuple(with_own_entry(host) if host.name in names_behind_gateway else host for host in hosts)
 
 
 def forwarded_name(gateway: str, port: int | None) -> str:

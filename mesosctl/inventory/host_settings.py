@@ -78,7 +78,7 @@ def apply_to_hosts(
 
     `own` has the entries of the top-level `hosts` by host name, and `entries` those of `host_settings`.
     """
-    hosts_by_word = {word: host for host in hosts for word in (host.address, host.name)}
+    hosts_by_name_or_address = {word: host for host in hosts for word in (host.address, host.name)}
 
     # Collect two layers for each host: that of its sets, and its own. A layer maps the path of each entry, such as
     # ("host_settings", "large"), to that entry's values.
@@ -86,18 +86,18 @@ def apply_to_hosts(
     own_layers: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
     for name, values in entries.items():
         layer = set_layers if "hosts" in values else own_layers
-        for host in _resolve_members(name, values, hosts_by_word, reader):
+        for host in _resolve_members(name, values, hosts_by_name_or_address, reader):
             layer[host.name][KEY, name] = values
     for host in hosts:
         own_layers[host.name]["hosts", host.name] = own[host.name]
 
     hosts = [_with_layers(host, (set_layers[host.name], own_layers[host.name]), reader) for host in hosts]
-    addresses = _collect_addresses(entries, hosts_by_word, reader)
+    addresses = _collect_addresses(entries, hosts_by_name_or_address, reader)
     return tuple(_with_address(host, addresses.get(host.name, host.address)) for host in hosts)
 
 
 def _collect_addresses(
-    entries: Mapping[str, Values], by_word: Mapping[str, Host], reader: SettingsReader
+    entries: Mapping[str, Values], by_name_or_address: Mapping[str, Host], reader: SettingsReader
 ) -> dict[str, str]:
     """Return the `address` that an entry of `host_settings` gives each host, by the host's name.
 
@@ -108,17 +108,20 @@ def _collect_addresses(
         address = values.get("address")
         if not address:
             continue
+
+        # The names of the hosts that already have this address.
         holders = [other for other, other_address in addresses.items() if other_address == address]
-        holders += [by_word[address].name] if address in by_word else []
+        if address in by_name_or_address:
+            holders.append(by_name_or_address[address].name)
 
         if "hosts" in values:
             reader.complain(
                 (KEY, name, "address"), "a set of hosts cannot share an address", expected="an entry for each host"
             )
-        elif name in by_word and (others := set(holders) - {by_word[name].name}):
+        elif name in by_name_or_address and (others := set(holders) - {by_name_or_address[name].name}):
             reader.complain((KEY, name, "address"), f"`{min(others)}` has the same address {address}")
-        elif name in by_word:
-            addresses[by_word[name].name] = address
+        elif name in by_name_or_address:
+            addresses[by_name_or_address[name].name] = address
     return addresses
 
 
@@ -132,14 +135,16 @@ def _with_address(host: Host, address: str) -> Host:
     return replace(host, address=address, place=ClusterAddress(entry=host.address, ip=address, kind=AddressKind.GIVEN))
 
 
-def _resolve_members(name: str, values: Values, by_word: Mapping[str, Host], reader: SettingsReader) -> Iterator[Host]:
+def _resolve_members(
+    name: str, values: Values, by_name_or_address: Mapping[str, Host], reader: SettingsReader
+) -> Iterator[Host]:
     """Yield the hosts that the entry `name` of `host_settings` applies to, and report unknown ones."""
     is_set = "hosts" in values
     for index, member in enumerate(values.get("hosts", (name,))):
-        words = host_range.expand(member) if is_set else [member]
-        unknown = next((word for word in words if word not in by_word), None)
+        host_words = host_range.expand(member) if is_set else [member]
+        unknown = next((word for word in host_words if word not in by_name_or_address), None)
         if unknown is None:
-            yield from (by_word[word] for word in words)
+            yield from (by_name_or_address[word] for word in host_words)
             continue
 
         reader.complain(
@@ -147,7 +152,7 @@ def _resolve_members(name: str, values: Values, by_word: Mapping[str, Host], rea
             f"the inventory has no host `{unknown}`",
             involved=((KEY, name, "hosts"), ("hosts",)),
             expected="a host's name or address" if is_set else "a host's name or address, or a set with `hosts: […]`",
-            suggestion=find_closest_match(unknown, by_word),
+            suggestion=find_closest_match(unknown, by_name_or_address),
         )
 
 
@@ -161,15 +166,16 @@ def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader:
 
     for layer in layers:
         in_layer: dict[KeyPath, Any] = {}
-        for entry, values in layer.items():
+        for entry_path, values in layer.items():
             for setting, value in _flatten_settings(values):
-                if in_layer.setdefault(setting, value) != value:
+                is_conflict = in_layer.setdefault(setting, value) != value
+                if is_conflict:
                     reader.complain(
-                        (*entry, *setting),
+                        (*entry_path, *setting),
                         f"`{host.name}` already has another `{'.'.join(setting)}` from `{'.'.join(origins[setting])}`",
                         expected="one value; a host's own entry overrides those of its sets",
                     )
-                origins[setting] = (*entry, *setting)
+                origins[setting] = (*entry_path, *setting)
 
         # Merge the layer into the result. A path of two keys sets one key of a mapping such as `flags`.
         for (key, *inner), value in in_layer.items():
@@ -207,11 +213,13 @@ def _check_role(host: Host, reader: SettingsReader) -> None:
     """Report the settings for agents on a host that is not an agent."""
     if host.has(Role.AGENT) or not host.roles:
         return
+    # `origins` has the path of each of the host's settings, and the path of the inventory key that has set it.
     for setting, key_path in host.origins.items():
+        name, top_level_key = setting[0], key_path[0]
         # Earlier releases accepted these two keys in `hosts` for any host, so they must stay valid.
-        is_tolerated = key_path[0] == "hosts" and setting[0] in ("attributes", "resources")
-        if setting[0] not in _KEYS_FOR_ANY_ROLE and not is_tolerated:
-            reader.complain(key_path, f"`{setting[0]}` is a setting of agents, and `{host.name}` is not an agent")
+        is_tolerated = top_level_key == "hosts" and name in ("attributes", "resources")
+        if name not in _KEYS_FOR_ANY_ROLE and not is_tolerated:
+            reader.complain(key_path, f"`{name}` is a setting of agents, and `{host.name}` is not an agent")
 
 
 def _check_regions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -219,14 +227,18 @@ def _check_regions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
     Mesos offers an agent outside the masters' region only to frameworks that ask for such agents.
     """
-    regions = {host.region: host for host in cluster.with_role(Role.MASTER) if host.region}
-    if len(regions) > 1:
-        message = f"the masters are in several regions: {', '.join(sorted(regions))}"
-        reader.complain([*regions.values()][-1].origin("region"), message, expected="one region, with several zones")
+    # Each of the two mappings has one host for each region, so that a problem can point to that host's key.
+    master_regions = {host.region: host for host in cluster.with_role(Role.MASTER) if host.region}
+    if len(master_regions) > 1:
+        message = f"the masters are in several regions: {', '.join(sorted(master_regions))}"
+        *_, last_master = master_regions.values()
+        reader.complain(last_master.origin("region"), message, expected="one region, with several zones")
 
-    if cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE) or regions or "domain" in cluster.mesos.master.flags:
+    masters_need_no_region = cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE)
+    if masters_need_no_region or master_regions or "domain" in cluster.mesos.master.flags:
         return
-    regions = {host.region: host for host in cluster.with_role(Role.AGENT) if host.region}
-    if len(regions) > 1:
+    agent_regions = {host.region: host for host in cluster.with_role(Role.AGENT) if host.region}
+    if len(agent_regions) > 1:
         message = "the agents are in several regions, so the masters need one too"
-        reader.complain([*regions.values()][-1].origin("region"), message, expected="a `region` for the masters")
+        *_, last_agent = agent_regions.values()
+        reader.complain(last_agent.origin("region"), message, expected="a `region` for the masters")

@@ -26,6 +26,7 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 def _check_prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: SettingsReader) -> None:
     """Report an ingress without Marathon, and settings that need a cluster with `secure: true`."""
+    # Problems with the role itself point to the `roles` of the first host that has it.
     roles_key = ("hosts", cluster.with_role(Role.INGRESS)[0].name, "roles")
     if not cluster.with_role(Role.MARATHON):
         reader.complain(roles_key, "an ingress without Marathon: no host has the role marathon")

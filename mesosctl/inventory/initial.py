@@ -69,19 +69,22 @@ def parse_hosts_and_roles(
     and each value may have several hosts, separated by commas. Raise UsageError if a host is invalid or there is none.
     """
     arguments = expand_ranges(arguments)
-    words: list[tuple[Role, str]] = []
+    role_words: list[tuple[Role, str]] = []
     for role, option_values in listed.items():
-        words += [(role, word) for word in expand_ranges(" ".join(option_values).replace(",", " ").split())]
-    entries = host_entry.resolve_named_entries(
-        [_parse_entry(word) for word in (*arguments, *(word for _, word in words))]
-    )
+        option_words = " ".join(option_values).replace(",", " ").split()
+        role_words += [(role, word) for word in expand_ranges(option_words)]
+    all_words = (*arguments, *(word for _, word in role_words))
+    # An entry may refer to a host by the name that another entry gives it, so all are resolved together.
+    entries = host_entry.resolve_named_entries([_parse_entry(word) for word in all_words])
 
-    # The same host may be mentioned in several options. Merge the entries that have the same address.
+    # `unique` begins as the hosts without a role, and `mentions` are the entries in the options. The same host may be
+    # mentioned in several options, so merge the entries that have the same address.
     unique, mentions = entries[: len(arguments)], entries[len(arguments) :]
     positions = {entry.address.lower(): position for position, entry in enumerate(unique)}
     for entry in mentions:
         position = positions.setdefault(entry.address.lower(), len(unique))
-        if position == len(unique):
+        is_new_host = position == len(unique)
+        if is_new_host:
             unique.append(entry)
         try:
             unique[position] = host_entry.merge_entries(unique[position], entry)
@@ -92,7 +95,7 @@ def parse_hosts_and_roles(
 
     hosts = _name_hosts(unique, are_named_after_address=False)
     roles: dict[Role, list[GivenHost]] = {}
-    for (role, _), entry in zip(words, mentions, strict=True):
+    for (role, _), entry in zip(role_words, mentions, strict=True):
         roles.setdefault(role, []).append(hosts[positions[entry.address.lower()]])
     return hosts, roles
 
@@ -161,7 +164,7 @@ def generate_inventory(
         "# The inventory of a cluster for mesosctl. The commented-out lines show other common keys;",
         "# `mesosctl validate --effective` lists all of them, with their values.",
         "",
-        f"name: {format_flow(_parse_argument(form.CLUSTER_NAME, cluster, cluster))}",
+        f"name: {format_flow(_parse_argument(form.CLUSTER_NAME, text=cluster, argument=cluster))}",
         "",
         "# The edition of the defaults for production: limits for tasks, DNS names, secrets, firewall rules and more.",
         f"defaults: {editions.LATEST}",
@@ -242,8 +245,12 @@ def _assign_roles(
     Unless agents were listed, all hosts become agents in two cases: if no host is left over to be an agent, and if the
     cluster has at most three hosts and no listed masters.
     """
-    masters = listed.get(Role.MASTER) or hosts[: _ENSEMBLE if len(hosts) >= _ENSEMBLE else 1]
+    default_master_count = _ENSEMBLE if len(hosts) >= _ENSEMBLE else 1
+    masters = listed.get(Role.MASTER) or hosts[:default_master_count]
+
     gets_ingress = needs_ingress or Role.MASTER not in listed
+    masters_first = list(dict.fromkeys((*masters, *hosts)))
+    default_ingresses = masters_first[:_INGRESSES] if gets_ingress else ()
 
     assigned = {*masters, *(host for role_hosts in listed.values() for host in role_hosts)}
     agents = [*listed.get(Role.AGENT, ()), *(host for host in hosts if host not in assigned)]
@@ -256,9 +263,7 @@ def _assign_roles(
         Role.MASTER: masters,
         Role.MARATHON: listed.get(Role.MARATHON, masters),
         Role.AGENT: agents,
-        Role.INGRESS: listed.get(
-            Role.INGRESS, [*dict.fromkeys((*masters, *hosts))][:_INGRESSES] if gets_ingress else ()
-        ),
+        Role.INGRESS: listed.get(Role.INGRESS, default_ingresses),
         Role.MONITORING: listed.get(Role.MONITORING, ()),
     }
 
@@ -289,10 +294,12 @@ def find_usual_login(hosts: Sequence[GivenHost]) -> tuple[str, int]:
 
 def make_ssh_overrides(host: GivenHost, user: str, port: int) -> dict[str, object]:
     """Return the `ssh` settings in which a host differs from the shared `user` and `port`, if any."""
-    return {
-        **({"user": host.user, "sudo": host.user != "root"} if host.user != user else {}),
-        **({"port": host.port} if host.port != port else {}),
-    }
+    overrides: dict[str, object] = {}
+    if host.user != user:
+        overrides |= {"user": host.user, "sudo": host.user != "root"}
+    if host.port != port:
+        overrides["port"] = host.port
+    return overrides
 
 
 def _list_unset_ssh_keys(user: str, *, has_key: bool) -> dict[str, Section | str]:
@@ -301,12 +308,15 @@ def _list_unset_ssh_keys(user: str, *, has_key: bool) -> dict[str, Section | str
     """
     ssh = INVENTORY.keys["ssh"].kind
     assert isinstance(ssh, Section)
-    written = {"user", "sudo"} if user != "root" else {"user", "sudo", "sudo_password"}
-    written |= {"key"} if has_key else set()
+    skipped_keys = {"user", "sudo"}
+    if user == "root":
+        skipped_keys.add("sudo_password")  # root has no use for it
+    if has_key:
+        skipped_keys.add("key")
     return {
         key.name: key.example or format_flow(key.default)
         for key in ssh.keys.values()
-        if key.common and key.name not in written
+        if key.common and key.name not in skipped_keys
     }
 
 

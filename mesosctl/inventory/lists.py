@@ -103,11 +103,14 @@ def _find_gateways(mentions: Sequence[_Mention]) -> set[str]:
         if mention.entry.port:
             ports.setdefault(mention.entry.address.lower(), set()).add(mention.entry.port)
 
+    # An entry that refers to a host by its name does not count as another address.
     names = {mention.entry.name.lower() for mention in mentions if mention.entry.name}
     addresses = {mention.entry.address.lower() for mention in mentions} - names
     without_port = {mention.entry.address.lower() for mention in mentions if not mention.entry.port}
-    forwarding = {address for address in ports if is_loopback(address) and len(addresses) > 1} - without_port
-    return forwarding | {address for address, address_ports in ports.items() if len(address_ports) > 1}
+
+    loopback_gateways = {address for address in ports if is_loopback(address) and len(addresses) > 1} - without_port
+    with_several_ports = {address for address, address_ports in ports.items() if len(address_ports) > 1}
+    return loopback_gateways | with_several_ports
 
 
 def _apply_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:
@@ -121,9 +124,10 @@ def _apply_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: Se
         reader.error(mention.mark, "an address of ZooKeeper belongs in `zookeepers`")
         return
 
-    paths = (values.get("mesos", Mesos()).zk_path, values.get("marathon", MarathonSettings()).zk_path)
-    if entry.zk_path and entry.zk_path not in paths:
-        expected = f"{paths[0]}, or `mesos.zk_path: {entry.zk_path}`"
+    mesos_path = values.get("mesos", Mesos()).zk_path
+    marathon_path = values.get("marathon", MarathonSettings()).zk_path
+    if entry.zk_path and entry.zk_path not in (mesos_path, marathon_path):
+        expected = f"{mesos_path}, or `mesos.zk_path: {entry.zk_path}`"
         reader.error(mention.mark, f"the masters do not use the path {entry.zk_path}", expected=expected)
 
     for key, port in zip(("peer_port", "election_port"), entry.peer_ports, strict=False):
@@ -145,7 +149,8 @@ def _without_service_port(mention: _Mention, values: dict[str, Any], reader: Set
     if port == declared.get(mention.role):
         return mention._replace(entry=mention.entry._replace(port=None))
 
-    roles_by_port = {number: role for ports in (_get_service_ports({}), declared) for role, number in ports.items()}
+    default_ports = _get_service_ports({})
+    roles_by_port = {number: role for ports in (default_ports, declared) for role, number in ports.items()}
     if port in roles_by_port:
         message = (
             f"mesosctl will connect to port {port} with SSH, but that is a usual port of {LISTS[roles_by_port[port]]}"

@@ -126,10 +126,11 @@ def read_bytes(
 
     # Invisible characters cause puzzling errors. To see whether they are the cause, read the text again as it looks on
     # the screen, that is, without them.
-    findings = list(reader.findings)
+    found_problems = list(reader.findings)
     if source.text and (invisible := list(find_invisible_characters(source.lines))[:MAX_INVISIBLE]):
-        invisible_places = [
-            (nodes.Mark(place.line, place.column), f"{place.description}; {place.fix}") for place in invisible
+        invisible_reports = [
+            (nodes.Mark(character.line, character.column), f"{character.description}; {character.fix}")
+            for character in invisible
         ]
         without_invisible = read_bytes(
             as_it_looks(source.text).encode(),
@@ -141,15 +142,16 @@ def read_bytes(
             alone=alone,
         )
 
-        errors = {finding.message for finding in findings if finding.severity is Severity.ERROR}
-        # Some errors have disappeared, so they were only symptoms. Showing them would mislead.
-        if errors - {problem.message for problem in without_invisible.errors}:
-            findings = [UnplacedProblem(Severity.ERROR, mark, message) for mark, message in invisible_places]
+        errors = {finding.message for finding in found_problems if finding.severity is Severity.ERROR}
+        # If some errors have disappeared, they were only symptoms. Showing them would mislead.
+        disappeared_errors = errors - {problem.message for problem in without_invisible.errors}
+        if disappeared_errors:
+            found_problems = [UnplacedProblem(Severity.ERROR, mark, message) for mark, message in invisible_reports]
         else:
             # The character may be intended, as in a password.
-            findings += [UnplacedProblem(Severity.WARNING, mark, message) for mark, message in invisible_places]
+            found_problems += [UnplacedProblem(Severity.WARNING, mark, message) for mark, message in invisible_reports]
 
-    problems = source.place_problems(findings)
+    problems = source.place_problems(found_problems)
     failed = any(problem.severity is Severity.ERROR for problem in problems)
     return Loaded(None if failed else cluster, problems, tuple(reader.files), reader.get_key_lines())
 
@@ -167,8 +169,10 @@ def _parse_cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping
         # Imported here, because only a file with a syntax error needs it.
         from mesosctl.inventory import other_formats
 
-        if mistake := other_formats.explain(text, list(reader.findings)[-1].mark):
-            reader.findings = {mistake: None}
+        # If the error is a known mistake, its explanation replaces all of the parser's messages.
+        *_, syntax_error = reader.findings
+        if mistake := other_formats.explain(text, syntax_error.mark):
+            reader.findings = {mistake: None}  # a dict that serves as an ordered set
         return None
 
     values = INVENTORY.read_values(normalize_list_keys(root), (), reader)

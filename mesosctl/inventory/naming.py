@@ -25,8 +25,10 @@ def persist_name(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
     """
     state, servers = ClusterState(cluster.state_dir), folders.server_routes(cluster)
     is_new = is_new or cluster.origins.is_unnamed
-    if not is_new and (not state.members.exists() or set(read_lines_or_empty(state.members)) == servers):
-        return ""
+    if not is_new:
+        are_members_outdated = state.members.exists() and set(read_lines_or_empty(state.members)) != servers
+        if not are_members_outdated:
+            return ""
 
     with lock_state_folder(state):
         try:

@@ -23,11 +23,14 @@ _LISTS = {str(role): key for role, key in LISTS.items()} | {"slave": "agents", "
 def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
     """Return the known mistake that caused the syntax error at this position, or None if it is none of them."""
     lines = dict(enumerate(text.splitlines(), start=1))
+    # The lines that are neither blank nor comments, by their number.
     content = {number: line.strip() for number, line in lines.items() if line.strip()[:1] not in ("", "#", ";")}
-    if content and _SECTION.fullmatch(content[min(content)]):
+    first_number = min(content, default=None)
+    if first_number is not None and _SECTION.fullmatch(content[first_number]):
         message = "this is an inventory of Ansible in the INI format; mesosctl reads YAML"
-        return UnplacedProblem(Severity.ERROR, Mark(min(content), 1), message, _suggest_lists(list(content.values())))
+        return UnplacedProblem(Severity.ERROR, Mark(first_number, 1), message, _suggest_lists(list(content.values())))
 
+    # Look for a range such as `web[1:3]` at the position of the error.
     for word in re.finditer(rf"[\w.@-]+{NUMBERS}[\w.:-]*", lines.get(syntax_error.line, "")):
         if word.start() < syntax_error.column <= word.end():
             message = "YAML needs quotes around a range inside `[…]`"

@@ -29,21 +29,22 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
     clashes: dict[tuple[Port, Port], list[str]] = {}
     for host in cluster.hosts:
-        seen: dict[int, Port] = {}
+        ports_by_number: dict[int, Port] = {}
         for port in _list_listening_ports(cluster, host, reader):
-            first = seen.setdefault(port.number, port)
+            first = ports_by_number.setdefault(port.number, port)
             if first is not port:
                 clashes.setdefault((first, port), []).append(host.name)
-        _check_offered_ports(cluster, host, seen, reader)
+        _check_offered_ports(cluster, host, ports_by_number, reader)
 
-    for (first, second), names in clashes.items():
+    for (first, second), host_names in clashes.items():
         # Point to a key that the inventory really sets, if there is one.
-        culprit = second if reader.has_value(second.path) or not reader.has_value(first.path) else first
-        shown_hosts = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+        is_only_first_set = not reader.has_value(second.path) and reader.has_value(first.path)
+        culprit = first if is_only_first_set else second
+        shown_hosts = ", ".join(host_names[:3]) + (f" and {len(host_names) - 3} more" if len(host_names) > 3 else "")
         reader.complain(
             culprit.path,
             f"{first.what} and {second.what} would both use port {first.number} on {shown_hosts}",
-            involved=(first.path, second.path, *(("hosts", name, "roles") for name in names)),
+            involved=(first.path, second.path, *(("hosts", name, "roles") for name in host_names)),
             expected=f"different ports in {'.'.join(first.path)} and {'.'.join(second.path)}",
         )
 

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from cryptography.x509 import Certificate
 
-_FEWEST_BITS, _FEWEST_CURVE_BITS = 2048, 224
+_MIN_KEY_BITS = 2048
+_MIN_ELLIPTIC_CURVE_BITS = 224
 _WEAK_DIGESTS = ("md5", "sha1")
 
 
@@ -99,7 +100,7 @@ def _check_key_size(certificate: Certificate) -> ChainFlaw | None:
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePublicKey
 
     key = certificate.public_key()
-    minimum_bits = _FEWEST_CURVE_BITS if isinstance(key, EllipticCurvePublicKey) else _FEWEST_BITS
+    minimum_bits = _MIN_ELLIPTIC_CURVE_BITS if isinstance(key, EllipticCurvePublicKey) else _MIN_KEY_BITS
     # Ed25519 and Ed448 keys have a fixed size, and no `key_size`.
     bits = getattr(key, "key_size", minimum_bits)
     if bits >= minimum_bits:
