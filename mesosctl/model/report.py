@@ -25,7 +25,7 @@ class Status(StrEnum):
     """The resource was already in the desired state."""
     CHANGED = "changed"
     PENDING = "pending"
-    """A dry run found that it would change."""
+    """A dry run found that the resource would change."""
     FAILED = "failed"
     SKIPPED = "skipped"
     """An earlier resource of the host failed, or this resource does not apply to the host."""
@@ -67,16 +67,15 @@ class Verb(StrEnum):
 
 @frozen()
 class HostEffect:
-    """One part of a change to a resource, such as "restart zookeeper". The text of plans and logs is built from
-    these.
-    """
+    """One part of a change to a resource, such as "restart zookeeper". Plans and logs are worded from these parts."""
 
     verb: Verb
     target: str = ""
     """What the verb acts on. Empty if the next effect has the same target, as in `start and enable zookeeper`."""
     adds: str = ""
-    """The kind of thing that the host gains without anything being replaced: `file`, `folder`, `user`, `block` or
-    `package`. Empty for all other effects.
+    """The kind of thing that the effect adds to the host: `file`, `folder`, `user`, `block` or `package`.
+
+    Empty if the effect is not a pure addition, for example because it replaces something.
     """
 
 
@@ -87,14 +86,14 @@ class Result:
     resource: str
     status: Status
     message: str = ""
-    """Why it failed, what will be done, or what the operator has to do."""
+    """Why the resource failed, what will be done, or what the operator has to do."""
     diff: str = ""
     """Unified diff with masked secrets, if requested."""
     cause: str = ""
     """The id of the cause of a failure, if the script that ran on the host reported one."""
     actions: frozenset[Action] = frozenset()
     subject: str = ""
-    """The name of a service, or the target of a link."""
+    """The service's name if the resource is a service, or the link's target if it is a link."""
     effects: tuple[HostEffect, ...] = ()
     """The parts of the change. Empty for a resource that runs a command, which is described only by its name."""
 

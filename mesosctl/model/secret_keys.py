@@ -13,9 +13,11 @@ from collections.abc import Iterable
 SecretKeys = tuple[str, ...]
 
 FILE = "secret-keys"
+"""The name of the file that holds the keys."""
 KEY = re.compile(r"\d{8}T\d{6}Z-secret:[\w-]{43}", re.ASCII)
-"""The form of a key. It contains `secret:` because `Mask`, which hides secrets in output, hides whatever follows that
-word. So even a key that this machine does not know is never printed.
+"""The form of a key: the time of its creation, `-secret:`, and the key itself in base64.
+
+mesosctl masks whatever follows `secret:` in its output. So even a key that this machine does not know is never printed.
 """
 
 

@@ -81,19 +81,19 @@ class Keys:
     """The cluster's own SSH keys. The fields are empty until `mesosctl keys push` has created the keys."""
 
     operator_public: str = ""
-    """Public half of the key with which the control machine logs in."""
+    """The public half of the operator key."""
     node_public: str = ""
-    """Public half of the key with which the masters reach all nodes (the guide's start scripts use ssh)."""
+    """The public half of the node key."""
     node_private: Secret | None = None
     replaced: str = ""
-    """The public keys that this control machine has replaced or revoked, one a line. No host may accept them any
-    more.
-    """
+    """The public keys that this control machine has replaced or revoked, one a line. No host may accept them."""
     leaves_node_key: bool = False
-    """Whether each host keeps the node key that it has now. A run sets this if it could not get the key from any
-    master.
+    """Whether each host keeps the node key that it has now.
+
+    A command sets this field if it could not get the node key from any master.
     """
     colleagues: tuple[str, ...] = ()
-    """The public keys of the operators who can log in to the servers. A run fills this in, so that new hosts get them
-    too.
+    """The public keys of the operators who can log in to the cluster's servers.
+
+    A command fills this field in, so that new hosts get these keys too.
     """

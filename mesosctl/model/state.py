@@ -56,7 +56,7 @@ class ClusterState:
 
     @property
     def machine(self) -> Path:
-        """The random token by which this machine recognizes its own changes in the cluster record.
+        """The file with the random token by which this machine recognizes its own changes in the cluster record.
 
         Like all hidden files in the folder, it is not exported.
         """
@@ -69,14 +69,15 @@ class ClusterState:
 
     @property
     def imported(self) -> Path:
-        """The path of the inventory for which `state import` was run. It is deleted at the next contact with a
-        cluster.
+        """The file that names the inventory for which `state import` was run.
+
+        The file is deleted at the next contact with a cluster.
         """
         return self.folder / ".imported"
 
     @property
     def borrowed_key(self) -> Path:
-        """The public half of an operator's key that came with an import, and so belongs to another machine."""
+        """The public half of an operator's SSH key that came with `state import`, and so belongs to another machine."""
         return self.folder / ".borrowed-key"
 
     @property
@@ -89,7 +90,10 @@ class ClusterState:
 
     @property
     def learned(self) -> Path:
-        """What the last run learned from the hosts, as JSON, for commands that do not collect their facts."""
+        """What the last command found out about the hosts, such as their addresses, as JSON.
+
+        It serves the commands that do not examine the hosts themselves.
+        """
         return self.folder / "learned.json"
 
     @property
@@ -99,7 +103,7 @@ class ClusterState:
 
     @property
     def operator_key(self) -> Path:
-        """The key with which the control machine logs in."""
+        """The SSH key with which the control machine logs in to the hosts."""
         return self.folder / "id_ed25519"
 
     @property
@@ -108,7 +112,7 @@ class ClusterState:
 
     @property
     def node_key(self) -> Path:
-        """The key with which the masters reach all nodes."""
+        """The SSH key with which the masters log in to all hosts."""
         return self.folder / "nodes_ed25519"
 
     @property
@@ -117,7 +121,7 @@ class ClusterState:
 
     @property
     def replaced_keys(self) -> Path:
-        """Public halves of the keys that were replaced from here, one a line."""
+        """The public halves of the SSH keys that this machine has replaced, one a line."""
         return self.folder / "replaced_keys"
 
     @property
@@ -156,16 +160,17 @@ class ClusterState:
         return self.folder / "audit.jsonl"
 
     def drain(self, host: str) -> Path:
-        """Return the file that lists the apps that draining this host has scaled up, as JSON.
+        """Return the JSON file that lists the apps which were scaled up in order to drain this host.
 
-        It is kept until the apps are scaled back.
+        The file is kept until the apps are scaled back.
         """
         return self.folder / f"drain-{host}.json"
 
     def departure_marker(self, host: str) -> Path:
         """Return the file that marks a host as leaving.
 
-        It exists from the moment that `remove` or `replace` edits the inventory until the host has left.
+        It exists from the moment that `mesosctl remove` or `mesosctl replace` edits the inventory until the host has
+        left.
         """
         return self.folder / f".leaving-{host}"
 
@@ -188,5 +193,5 @@ def format_route(address: str, ssh_address: str | None, jump: str | None) -> str
 
 
 def is_noted(inventory: Path, note: Path) -> bool:
-    """Return whether the file `note`, which has one path a line, lists this inventory."""
+    """Return whether `list_file`, which has one path a line, contains the path of this inventory."""
     return os.path.realpath(inventory) in read_lines_or_empty(note)

@@ -28,6 +28,7 @@ class UserRecord:
     name: str
     level: Level
     groups: tuple[str, ...] = ()
+    """For the level "deploy", the Marathon groups whose apps the user may change, such as `/shop`."""
     hash: str = field(repr=False)
     """The hash of the password. It is "" once the user has been removed."""
     revision: int
@@ -51,7 +52,7 @@ def merge_users(*copies: Iterable[UserRecord]) -> Users:
         {user for copy in copies for user in copy},
         key=lambda user: (user.name, user.revision, not user.is_active, user.changed, user.hash),
     )
-    # The last entry for each name overwrites the earlier ones.
+    # In this order, the winning revision of each user comes last, and so overwrites the others in the dictionary.
     return tuple({user.name: user for user in ranked}.values())
 
 

@@ -4,9 +4,12 @@ The package `security/` creates, stores and rotates them. This module holds the 
 
 - An *authority* is a certificate authority (CA) that mesosctl has created for the cluster.
 - A *generation* is one CA together with one set of passwords. A *rotation* replaces the generation. While it is in
-  progress, the vault holds both the old and the new one.
+  progress, the vault holds both the old and the new generation.
 - A *principal* is the name under which a person or a program logs in to Mesos or Marathon.
 - A *server* runs ZooKeeper, a master or Marathon, and gets secrets that a host with only an agent does not get.
+- A *holder* is the name under which a certificate is filed: a host name, an `agent_principal` or an
+  `ingress_principal`.
+- A *control machine* is a machine on which mesosctl runs. Each has its own copy of the vault.
 """
 
 from __future__ import annotations
@@ -24,11 +27,14 @@ from mesosctl.support.frozen import frozen
 OPERATOR, AGENT, MARATHON = "operator", "agent", "marathon"
 """The principals of people and their tools, of agents, and of Marathon when it registers as a Mesos framework."""
 METRICS = "mesosctl-metrics"
-"""The principal of Prometheus, and of a host that asks its own agent whether it works."""
+"""The principal of Prometheus. A host also uses it to check the health of its own agent."""
 NAMES = "mesosctl-names"
 """The principal with which the agents' hosts read the DNS names of apps."""
 SEED = "seed"
-"""The key in `Generation.passwords` under which a generation that was recovered from the hosts keeps its seed."""
+"""The key in `Generation.passwords` under which a seed is stored (see `Generation.seed`).
+
+Only a generation that was recovered from the hosts stores its seed. The others derive it.
+"""
 
 OBTAIN = (
     "run `mesosctl state export FILE` on a machine that has the current ones, and `mesosctl state import FILE` here. "
@@ -53,9 +59,9 @@ def agent_principal(host: str) -> str:
 
 
 def ingress_principal(host: str) -> str:
-    """Return the principal with which a host's ingress logs in to Marathon.
+    """Return the principal with which a host's ingress (its HTTP proxy for apps) logs in to Marathon.
 
-    It is also the key of the ingress' certificate in `Vault.hosts`.
+    It is also the holder of the ingress' certificate.
     """
     return f"ingress@{host}"
 
@@ -103,8 +109,8 @@ class Certified:
 
     identity: Identity = field(repr=False)
     keystore: str = field(repr=False)
-    """The certificate, its key and the trusted CAs for Marathon, as PKCS #12 in base64. It is "" if the host has
-    none.
+    """The certificate, its key and the trusted CAs for Marathon, as PKCS #12 in base64, or "" if there is no
+    keystore.
     """
     names: tuple[str, ...]
     """Names and addresses that the certificate is for."""
@@ -129,8 +135,8 @@ class Generation:
     def seed(self) -> str:
         """The secret from which the passwords of agents and Prometheus are derived. It is never sent to an agent.
 
-        Because those passwords are derived, every control machine computes the same ones. They also need no place in
-        the vault's file, where an earlier release of mesosctl could drop them when it rewrites the file.
+        Because those passwords are derived, every control machine computes the same ones. They also need not be stored
+        in the vault's file, from which an earlier release of mesosctl could drop them when it rewrites the file.
         """
         return self.passwords.get(SEED) or _derive_secret(self.authority.key or self.passwords[MARATHON], SEED)
 
@@ -144,7 +150,11 @@ class Revocation(NamedTuple):
     # Both types are allowed, because JSON writes 0 and 0.0 differently, and the masters' files must be the same
     # whichever control machine writes them.
     exposed: int | float
-    """If the host had the servers' secrets, `Generation.made` of the newest generation when it left. Otherwise 0."""
+    """A time, or 0 if the host never had the servers' secrets.
+
+    The time is `Generation.made` of the newest generation when the host left. So the host may know that generation and
+    all older ones.
+    """
 
 
 def merge_revocations(*copies: Iterable[Revocation]) -> tuple[Revocation, ...]:
@@ -193,8 +203,9 @@ class Held:
     """The certificates and keys that are installed on a host, as PEM. Nothing about them has been verified."""
 
     own: tuple[str, ...] = field(default=(), repr=False)
-    """The certificates and keys of Mesos, ZooKeeper and the node exporter. They are equal unless a run was
-    interrupted.
+    """The certificate and key that each of Mesos, ZooKeeper and the node exporter has.
+
+    These copies are equal unless their installation was interrupted.
     """
     ingress: str = field(default="", repr=False)
     keystore: str = field(default="", repr=False)
@@ -212,11 +223,12 @@ class Vault:
 
     generations: tuple[Generation, ...]
     hosts: Mapping[str, Certified] = field(hash=False)
-    """The hosts' certificates. A server's is stored under its host name, and an agent-only host's under its
-    `agent_principal`.
+    """The hosts' certificates, by holder.
 
-    A host that has both entries once had the servers' secrets. Both are kept until the next rotation, because the host
-    may know those secrets until then, and because a rollback needs the former certificate.
+    The holder is the host name for a server, and the `agent_principal` for a host with only an agent.
+
+    A host that is filed under both names was once a server. Both certificates are kept until the next rotation, because
+    the host may know the servers' secrets until then, and because a rollback needs the former certificate.
     """
     keystore: str = field(repr=False)
     """The password of Marathon's keystores."""
@@ -226,13 +238,14 @@ class Vault:
     """The fingerprints of the authorities that rotations have replaced."""
     revoked: tuple[Revocation, ...] = ()
     issued: tuple[Issued, ...] = ()
-    """The certificates that the cluster record lists. `hosts` lacks those of hosts that this machine has not yet
-    contacted.
+    """The certificates that the cluster's servers have recorded as issued.
+
+    This may be more than `hosts` has, which lacks the certificates of hosts that this machine has not yet contacted.
     """
 
     @property
     def holders(self) -> dict[str, None]:
-        """The keys under which certificates are stored or recorded (see `hosts`), as an ordered set."""
+        """The holders of all certificates in `hosts` and `issued`, as an ordered set."""
         return dict.fromkeys((*self.hosts, *(entry.holder for entry in self.issued)))
 
     def find_certificate(self, host: str) -> Certified | None:
@@ -247,9 +260,9 @@ class Vault:
     def derive_passwords(self, principal: str) -> tuple[str, ...]:
         """Return a principal's password in each generation, beginning with the generation in use.
 
-        The principal is `METRICS`, `NAMES`, an `agent_principal` or an `ingress_principal`. A new host that takes the
-        name of a removed host gets different passwords, because the number of revocations for that name is part of the
-        input.
+        The principal is `METRICS`, `NAMES`, an `agent_principal` or an `ingress_principal`. The passwords also depend
+        on how many hosts with the same name have been revoked. So a new host that takes the name of a removed host gets
+        different passwords.
         """
         predecessors = sum(
             principal in (revocation.host, agent_principal(revocation.host)) for revocation in self.revoked
@@ -258,7 +271,10 @@ class Vault:
 
     @property
     def exposed_to(self) -> tuple[str, ...]:
-        """The agent-only hosts and the removed hosts that once had servers' secrets which are still valid."""
+        """The hosts that are no longer servers, but may know servers' secrets that are still valid.
+
+        These hosts now run only an agent, or have been removed.
+        """
         oldest = min(generation.made for generation in self.generations)
         holders = self.holders
         former_servers = [name for name in holders if agent_principal(name) in holders]

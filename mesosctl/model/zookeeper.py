@@ -103,10 +103,6 @@ class Zookeeper:
 
     # The remaining fields are not keys of the inventory. They describe a change that is in progress.
     other_logins: tuple[Credentials, ...] = ()
-    """Further credentials that own the znodes of Mesos and Marathon while the password of `credentials` is being
-    replaced.
-    """
+    """Further credentials that own the znodes of Mesos and Marathon while ZooKeeper's password is being replaced."""
     tls_phase: TlsPhase | None = None
-    """The phase that the servers are really in. A run sets it only if it differs from the phase that the inventory
-    implies.
-    """
+    """The phase that the servers are really in, or None if it is the phase that the inventory implies."""

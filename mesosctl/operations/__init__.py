@@ -3,16 +3,19 @@
 An operation (`base.Operation`) does two things. `plan` examines the cluster through a `ClusterReader`, and returns
 data. `apply` carries out that plan through a `ClusterWriter`. A command in `cli/` builds the operation from its
 options, passes it to `Session.perform`, and prints the plan and the outcome. `setup/bootstrap.py` is the example to
-read first. `base.StepsOperation` is enough for an operation that only takes hosts through steps.
+read first.
 
-    runner.py         the phases of every operation: lock, survey, resolve, plan, check, show, ask, apply, confirm
+A "step" is one stage of the work on all hosts, such as installing the packages. `base.StepsOperation` is enough for an
+operation that only applies steps.
+
+    runner.py         takes every operation through the same phases, from locking the hosts to confirming the result
     context.py        `ClusterReader` and `ClusterWriter`
-    survey.py         the hosts' facts and connections, and when they expire
+    survey.py         caches the facts that the hosts have reported, and the connections to them
     change_log.py     what the operation has changed so far
-    workflow.py       takes hosts through steps, with the components' `hooks.py` between the stages
+    workflow.py       applies steps, and calls `hooks.py` between them
     gate.py           runs the safety checks of those steps; `refusals.py` turns their problems into an error
     preparation.py    adds the keys, secrets and software that the steps need
-    record.py         stores the cluster record on the servers
+    record.py         stores the cluster record, which is what the servers remember about their cluster
 
 The runner's other checks are in `preconditions.py`, `membership.py`, `proxy_gate.py` and `dependents/`.
 `tests/unit/fake_hosts.py` runs operations without SSH.

@@ -16,7 +16,7 @@ class ChangeLog:
     """
 
     reports: list[Report] = field(default_factory=list)
-    """One report for each run that could write, and for each change that was made in another way."""
+    """One report for each pass over the hosts that could write, and for each other change, such as a call of an API."""
     edited_cluster: Cluster | None = None
     """The cluster that the inventory declares now, if the operation has rewritten that file."""
 

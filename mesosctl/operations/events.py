@@ -1,6 +1,7 @@
 """The interface through which an operation reports progress to the operator, and asks for confirmation.
 
-Operations never print. They call these methods on `context.events`.
+Operations never print. They call these methods on `context.events`. A "run" is one pass of an operation over its hosts,
+and consists of stages.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ class Events:
         return nullcontext(Silent())
 
     def on_run_finished(self, report: Report, *, writes: bool) -> None:
-        """Receive the report of a run of steps that has ended. `writes` is whether the run could change hosts."""
+        """Receive the report of a run that has ended. `writes` is whether the run could change hosts."""
 
     def say(self, text: str) -> None:
         """Report progress."""
@@ -38,5 +39,8 @@ class Events:
         """Report something that went wrong, or may."""
 
     def confirm(self, question: str, answer: str) -> None:
-        """Raise MesosctlError unless the operator says yes, or types the `answer` if there is one."""
+        """Ask the operator for confirmation, and raise MesosctlError if it is not given.
+
+        If `answer` is not empty, the operator must type that text. Otherwise a yes is enough.
+        """
         raise RefusedError("nothing was changed")

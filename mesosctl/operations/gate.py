@@ -1,8 +1,11 @@
 """Runs the safety checks before mesosctl applies steps to hosts.
 
 A safety check refuses a run that would lose data or cannot work. The checks themselves are in `tasks/safety_checks`.
-This module selects those that protect the stages of the run, gathers the facts that they need, and raises an error for
-their findings. `workflow.check_and_prepare` calls it for every run.
+This module selects those that protect the components of the run, gathers the facts that they need, and raises an error
+for the problems that they find. `workflow.check_and_prepare` calls it for every run.
+
+A "run" is one pass over a set of hosts. Each of its "steps" sets up or removes some components, such as ZooKeeper.
+"Facts" are what a host reports about itself. A "server" is a host that runs ZooKeeper, a master or Marathon.
 """
 
 from __future__ import annotations
@@ -40,7 +43,7 @@ class GateVerdict:
     inputs: Sequence[object]
     """The immutable objects that the verdict was computed from."""
     survey: SurveyedRun
-    """What the checks have seen."""
+    """The cluster, the hosts and the facts that the checks have examined."""
     problems: Sequence[Problem]
 
     def follows_from(self, inputs: Sequence[object]) -> bool:
@@ -49,7 +52,7 @@ class GateVerdict:
 
 
 def select_checks(steps: Sequence[Step], *, revert: bool) -> list[SafetyCheck]:
-    """Return the safety checks that protect the components of these steps against what the steps do to them."""
+    """Return the safety checks for what these steps do to their components. With `revert`, the steps remove them."""
     return safety_checks.select_checks(
         {(name, Effect.REMOVE if revert else step.effect) for step in steps for name in step.stage.components}
     )
@@ -65,11 +68,11 @@ def check_run(
     source: BundleSource | None,
     earlier: GateVerdict | None,
 ) -> GateVerdict:
-    """Run the safety checks of these steps, and return their result.
+    """Run the safety checks of these steps, and return their verdict.
 
-    Raises RefusedError if they find problems that are not `accepted`. `servers` are the cluster's servers outside the
-    run, and `source` is the offline bundle, if there is one. Facts that the operation has already gathered are reused
-    while they are current, and so is an `earlier` result if no input has changed.
+    Raises RefusedError if they find problems that the operator has not `accepted`. `servers` are the cluster's servers
+    outside the run, and `source` is the bundle of software for hosts without internet, if there is one. Facts that are
+    already known and still current are reused. So is the `earlier` verdict, if no input has changed.
     """
     checks = select_checks(steps, revert=revert)
     run.gather()
@@ -79,6 +82,7 @@ def check_run(
 
     server_facts = run.facts_of(servers)
     facts = {host.name: run.facts[host.name] for host in run.alive}
+    # Whether the run lets ZooKeeper's servers join and leave one at a time, which the checks judge differently.
     changes_members = hooks.changes_members(run, steps)
 
     inputs = (run.cluster, *checks, *run.hosts, *facts.values(), changes_members, *server_facts.values())
@@ -86,7 +90,8 @@ def check_run(
         verdict = earlier
     else:
         survey = SurveyedRun(
-            # An earlier run of the same operation may have changed the record, or given hosts their certificates.
+            # Complete the cluster with the new facts again. An earlier run of the same operation may have changed what
+            # the servers store about the cluster, or given hosts their certificates.
             cluster=resolve_cluster(run.cluster, server_facts | run.facts, refresh_only=True),
             hosts=run.hosts,
             facts=facts,
@@ -104,7 +109,10 @@ def _gather_extra_facts(run: Run, checks: Sequence[SafetyCheck]) -> None:
     needs = {extra for check in checks for extra in check.needs}
     assert needs <= {Extra.PACKAGES, Extra.OCCUPANTS}, "only the preflight checks gather the other groups of facts"
 
+    # Which other packages would be removed or upgraded by installing the missing ones.
     if Extra.PACKAGES in needs:
         run.gather_extra(Extra.PACKAGES, package_removals.add_package_facts)
+
+    # Which files, directories and ports that the run needs already belong to other programs.
     if Extra.OCCUPANTS in needs:
         run.gather_extra(Extra.OCCUPANTS, add_occupants)

@@ -1,7 +1,10 @@
 """Hooks, which make the changes that need several restarts in an order of their own.
 
 A run such as `bootstrap` takes all hosts through a series of stages, and calls each hook before every stage. There are
-three hooks: one changes ZooKeeper's members, one turns its TLS on or off, and one changes Marathon's principal.
+three hooks. One changes the members of the ZooKeeper ensemble, one turns ZooKeeper's TLS on or off, and one changes
+Marathon's principal, the name under which it logs in to Mesos.
+
+In a dry run, `mode.write` is false, and the hooks only announce what they would do.
 """
 
 from __future__ import annotations
@@ -51,6 +54,7 @@ class ZooKeeperMembers(Hook):
     def before(self, stage: Stage, cluster: Cluster) -> Cluster:
         if stage.name == CONFIGURE and self.mode.write:
             return ensemble.change_members(self.run, cluster, self._changes, self.mode)
+        # A dry run announces the changes before the stage that starts ZooKeeper.
         if stage.name == ensemble.STAGE and not self.mode.write:
             ensemble.announce_member_changes(self.run, self._changes)
         return cluster
@@ -59,8 +63,8 @@ class ZooKeeperMembers(Hook):
 class ZooKeeperTls(Hook):
     """Takes ZooKeeper's servers through the phases of turning TLS on or off.
 
-    The servers must offer TLS before their clients begin to use it, and keep offering it until the clients have
-    stopped.
+    The servers must offer TLS before their clients begin to use it, and keep offering it until the clients have stopped
+    using it.
     """
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster | None:
@@ -77,6 +81,7 @@ class ZooKeeperTls(Hook):
             if not ensemble.change_tls(self.run, cluster, phases, self.mode):
                 return None
 
+        # The stages must configure the servers for the last phase reached. Servers that are not running skip to it.
         return tls.with_phase(cluster, phases[-1]) if phases else cluster
 
     def after(self, cluster: Cluster) -> None:
@@ -85,8 +90,9 @@ class ZooKeeperTls(Hook):
     def _list_phases(self, cluster: Cluster) -> list[TlsPhase]:
         """Return the phases that the servers have to go through in this run.
 
-        The list is empty unless the run is a whole bootstrap that reaches all servers. A server that missed two phases
-        could not rejoin, and a rollback could not undo phases that an upgrade went through.
+        The list is empty unless the run has all stages and all hosts, and reaches every ZooKeeper server. A server that
+        was not reached could miss two phases, and could then not rejoin. An upgrade, which has only some stages, must
+        not change the phase, because its rollback could not undo that.
         """
         run = self.run
         is_whole = set(tasks.STAGES) <= {step.stage for step in self.steps} and len(run.hosts) == len(cluster.hosts)
@@ -96,7 +102,9 @@ class ZooKeeperTls(Hook):
 
 
 class MarathonPrincipal(Hook):
-    """Changes Marathon's principal on Apache's masters, which would refuse a Marathon that restarts with a new one."""
+    """Changes Marathon's principal if the masters, like those of Apache Mesos, would refuse a restart with a new
+    one.
+    """
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster:
         if stage.name != principal.STAGE or cluster.can(Capability.CHANGE_PRINCIPAL):
@@ -115,9 +123,10 @@ HOOKS = (ZooKeeperMembers, ZooKeeperTls, MarathonPrincipal)
 
 
 def changes_members(run: Run, steps: Sequence[Step]) -> bool:
-    """Return whether the run can change ZooKeeper's members one at a time.
+    """Return whether the run is able to change ZooKeeper's members one at a time.
 
-    It must include all hosts for that, because former members take part too.
+    The run needs the stages that configure and start ZooKeeper. It must also include all hosts, because a host that is
+    no longer a member takes part in the change too.
     """
     stages = {step.stage.name for step in steps}
     return {CONFIGURE, ensemble.STAGE} <= stages and len(run.hosts) == len(run.cluster.hosts)

@@ -9,11 +9,13 @@ from mesosctl.tasks.record import recall
 
 
 def fetch_current_users(context: ClusterReader) -> Users:
-    """Return the users that this machine and the servers know.
+    """Return the users that this machine and the servers know, merged into one list.
 
-    If no server answers, this warns, and returns only this machine's.
+    The servers are the hosts that run ZooKeeper, a master or Marathon. If none answers, print a warning and return only
+    the users that this machine knows.
     """
     cluster = context.cluster
+    # Only a secured cluster whose Mesos supports them has users.
     if not logins.are_used(cluster):
         return ()
 

@@ -1,6 +1,8 @@
 """The base class of operations that write only to the control machine, where mesosctl runs.
 
-Such an operation, for example `bundle create`, needs no facts from the hosts and no safety checks.
+Such an operation, for example `bundle create`, contacts no host to check that it is safe. Its plan has the attributes
+`pending`, which is whether there is anything to do, and `question`, which the operator has to confirm unless it is
+empty.
 """
 
 from __future__ import annotations

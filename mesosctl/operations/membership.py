@@ -1,9 +1,14 @@
 """Checks an operation's inventory against the hosts that the cluster is known to have.
 
-The servers keep a "cluster record", which lists the cluster's hosts, its "members". Each is known by its "entry", the
-text with which the inventory lists it. The runner uses this module to refuse two mistakes: deleting a host from the
-inventory while it still matters, for example because it runs tasks, and listing one machine as two hosts. To find out,
-it may contact members that the inventory no longer lists.
+The runner of operations uses this module to refuse two mistakes: deleting a host from the inventory while it still
+matters, for example because it runs tasks, and listing one machine as two hosts. Words used here:
+
+- The "record" is what the cluster's servers store about the cluster. The hosts that it lists are the "members".
+- A host's "entry" is the name or address by which the inventory lists it. The record knows a member by its entry.
+  `host.address` is where the other hosts reach it, and may be different.
+- An "unlisted" member is in the record, but no longer in the inventory. This module may still contact it.
+- "Facts" are what a host reports about itself.
+- A "refusal" is a `Problem` that stops the operation.
 """
 
 from __future__ import annotations
@@ -28,9 +33,10 @@ from mesosctl.tasks.safety_checks import machines, membership
 
 
 def find_refusals(context: ClusterReader, leaving: Collection[str], *, configures: bool) -> list[Problem]:
-    """Return refusals for the members that the inventory must not drop, or for machines that it confuses.
+    """Return refusals for members that the inventory must not drop, or for machines that it lists wrongly.
 
-    `leaving` are the hosts that the operation itself removes. `configures` is whether it gives hosts their roles.
+    `leaving` are the hosts that the operation itself removes. `configures` is whether the operation sets hosts up for
+    their roles.
     """
     cluster = context.cluster
     if configures and (mistaken := _find_mistaken_machines(context)):
@@ -43,7 +49,7 @@ def find_refusals(context: ClusterReader, leaving: Collection[str], *, configure
     facts = _gather_facts(context, [members.build_host(cluster, member) for member in unlisted])
     problems = list(membership.find_refusals(cluster, context.facts, facts, leaving))
 
-    # About an agent that SSH does not reach, only the masters can tell more.
+    # If SSH does not reach an unlisted agent, ask the masters whether it has tasks.
     judged = {*facts, *(host for problem in problems for host in problem.hosts)}
     silent = [member for member in unlisted if Role.AGENT in member.roles and member.name not in judged]
     problems += _find_agents_with_tasks(context, silent)
@@ -58,6 +64,7 @@ def announce_changes(context: ClusterReader, leaving: Collection[str]) -> None:
     _announce_addresses(context)
     unlisted = members.find_unlisted(context.cluster, context.facts)
     if dropped := [member.name for member in unlisted if member.name not in leaving]:
+        # Only a cluster with `secure: true` has a vault of certificates and passwords, and so can lock a host out.
         effect = "the cluster will refuse it" if context.cluster.vault else "it will no longer be managed"
         context.events.say(f"The inventory no longer has {host_list(dropped, 60)}; {effect}.")
 
@@ -66,6 +73,8 @@ def _announce_addresses(context: ClusterReader) -> None:
     """Print the addresses that hosts are about to get, and warn of entries that will cause trouble."""
     cluster, facts = context.cluster, context.facts
     surveyed = [host for host in cluster.hosts if host.name in facts]
+    # `place` is set if a host's address was worked out, instead of being its entry. Announce the addresses that differ
+    # from those which the hosts have stored.
     readdressed = [host for host in surveyed if host.place and host.address not in own_addresses(facts[host.name])]
     if readdressed:
         width = max(len(host.name) for host in readdressed)
@@ -87,10 +96,10 @@ def _announce_addresses(context: ClusterReader) -> None:
 
 
 def relist_members(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[Member]] | None:
-    """Return the inventory's text with the members that were deleted from it added again, and those members.
+    """Return the inventory's text with the unlisted members added again, and those members.
 
-    Returns None unless the host `name` is one of them. All of them are added, because hosts have to leave one at a
-    time. Raises RefusedError.
+    Returns None unless the host `name` is one of them. All unlisted members are added, not only `name`, because hosts
+    must then be removed one at a time. Raises RefusedError if the file cannot be edited safely.
     """
     cluster = replace(cluster, record=record)
     unlisted = [member for member in members.find_unlisted(cluster, {}) if not _is_half_removed(cluster, member)]
@@ -115,6 +124,8 @@ def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
     if twice := list(machines.find_duplicate_machines(cluster, facts)):
         return twice
 
+    # A host that seems to be a member under a new entry may be a clone of it. To tell, ask whether a machine still
+    # answers at the member's former entry.
     former = [
         members.build_host(cluster, member)
         for member, host in members.find_successors(cluster, facts)
@@ -132,8 +143,8 @@ def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
 def _list_possible_doubles(context: ClusterReader) -> list[Host]:
     """Return the hosts that have not been contacted yet, and may be the same machine as another host.
 
-    A member is suspect if a new host has stored that member's address as its own. All new hosts are suspect if a member
-    is missing from the inventory.
+    A host is suspect if its entry is among the addresses that a new host has stored as its own. If any member is
+    unlisted, all new hosts are suspect too, because one of them may be that member.
     """
     cluster, facts = context.cluster, context.facts
     recorded = cluster.record.roles if cluster.record else {}
@@ -163,23 +174,27 @@ def _gather_facts(context: ClusterReader, hosts: Sequence[Host]) -> dict[str, Fa
 
 
 def _find_agents_with_tasks(context: ClusterReader, silent: Sequence[Member]) -> Iterator[Problem]:
-    """Yield a refusal for each of these unreachable agents that has tasks, according to the masters.
+    """Yield a refusal for each of these agents that has tasks, according to the masters.
 
-    An agent that SSH does not reach may still be connected to the masters. A dead one has nothing to lose.
+    An agent that SSH does not reach may still be connected to the masters. One that is not connected either is dead,
+    and has no tasks to lose.
     """
     if not silent:
         return
-    from mesosctl.clients.master import find_agent_of_host  # most runs ask no API
+    # Imported only when needed, because most operations call no API.
+    from mesosctl.clients.master import find_agent_of_host
 
     try:
         with context.apis() as apis:
             agents, tasks = apis.master().agents(), apis.master().tasks()
     except MesosctlError:
-        return  # this run may be what repairs the masters
+        # Refuse nothing if the masters do not answer, since this operation may be the one that repairs them.
+        return
 
     for member in silent:
         agent = find_agent_of_host(members.build_host(context.cluster, member), agents)
-        if not agent or not (agent.connected or agent.deactivated):  # a draining agent is reported as inactive
+        # The masters report a draining agent as deactivated instead of connected, although it is alive.
+        if not agent or not (agent.connected or agent.deactivated):
             continue
         if running := [task.id for task in tasks if task.agent_id == agent.id]:
             reason = f"These tasks would keep running outside the cluster: {list_some(running, 'tasks')}"

@@ -51,7 +51,10 @@ def require_reachable(*roles: Role) -> Precondition:
 
 
 def require_spare_voter(context: ClusterReader) -> None:
-    """Raise RefusedError if ZooKeeper or another service with a quorum would lose it while one member restarts."""
+    """Raise RefusedError if ZooKeeper or another service with a quorum would lose it while one member restarts.
+
+    A "voter" is a host that runs such a service.
+    """
     voting = {stage.quorum_role for stage in STAGES}
     refusals = []
     for component in (candidate for candidate in COMPONENTS if candidate.role in voting):
@@ -59,7 +62,7 @@ def require_spare_voter(context: ClusterReader) -> None:
         silent = _list_unreachable(context, voters)
         is_running = any(component.service in facts.running for facts in context.facts.values())
 
-        # Fewer than three voters lose their quorum in every restart, so there is nothing to wait for.
+        # With fewer than three voters, every restart loses the quorum, so it would not help to refuse.
         lacks_spare = len(voters) >= 3 and len(voters) - len(silent) <= majority(len(voters))
         if is_running and lacks_spare:
             what = f"cannot be reached, so a restart of {component.service} on another host would cost the quorum"
@@ -69,7 +72,10 @@ def require_spare_voter(context: ClusterReader) -> None:
 
 
 def require_quorum_without(leaving: str) -> Precondition:
-    """Return the precondition that most of ZooKeeper's other servers answer. Otherwise they can agree on no change."""
+    """Return the precondition that a majority of the ZooKeeper servers other than `leaving` answer.
+
+    Without that majority, the servers cannot agree on any change.
+    """
 
     def check(context: ClusterReader) -> None:
         staying = [host for host in context.cluster.with_role(Role.ZOOKEEPER) if host.name != leaving]
@@ -83,7 +89,10 @@ def require_quorum_without(leaving: str) -> Precondition:
 
 
 def require_intact_data(context: ClusterReader) -> None:
-    """Raise RefusedError if Marathon's tasks run but ZooKeeper has lost its state, unless the operator accepts that."""
+    """Raise RefusedError if Marathon's tasks are running but ZooKeeper has lost its data.
+
+    The operator can override this with `--accept`.
+    """
     if loss := disasters.detect_lost_data(context.cluster, context.facts):
         refuse([replace(loss, may_be_accepted=True)], context.accepted)
 

@@ -1,7 +1,10 @@
-"""Completes the description of a cluster with what one run needs in order to install it.
+"""Completes the description of a cluster with what one run over its hosts needs in order to install it.
 
-It adds keys and software, and holds back changes that must be made in phases. This happens after the safety checks,
-because it may generate keys and download software. Operations and the Ansible roles both use it.
+This module adds keys and software, and holds back changes that must be made in phases. It is called after the safety
+checks, because it may generate keys and download software. Operations and the Ansible roles both use it.
+
+"Facts" are what a host has reported about itself. The "vault" holds the certificates and passwords of a cluster with
+`secure: true`. The "secret keys" are those with which Marathon encrypts the secrets of apps.
 """
 
 from __future__ import annotations
@@ -26,10 +29,12 @@ def prepare_cluster_for_run(
 ) -> Cluster:
     """Return the cluster with the keys and the software that are needed to install these components.
 
-    `survey` has the cluster and the hosts' facts as the safety checks saw them, and those checks must have passed. With
-    `store`, whatever is generated is saved on the control machine before any host gets it, so that an interrupted run
-    loses no secret. A dry run does not set it. Without `makes_ssh_keys`, only the SSH keys that the cluster already has
-    are installed.
+    `survey` has the cluster and the hosts' facts as the safety checks saw them, and those checks must have passed. Its
+    `facts` are those of the run's hosts, and `all_facts` also has those of the servers outside the run.
+
+    With `store`, whatever is generated is saved on this machine before any host gets it, so that an interrupted run
+    loses no secret. A dry run does not set `store`. Without `makes_ssh_keys`, only the SSH keys that the cluster
+    already has are installed.
     """
     cluster, facts = survey.cluster, survey.all_facts
     configures = not _CONFIGURED.isdisjoint(components)
@@ -54,6 +59,7 @@ def prepare_cluster_for_run(
 
         cluster = bundled.attach_bundles(cluster, survey.facts)
 
+    # `survey.servers` is None if the servers outside the run were not asked, so that their phases are unknown.
     if configures and survey.servers is not None:
         cluster = _keep_current_phases(cluster, survey, components)
 
@@ -69,6 +75,7 @@ def _keep_current_phases(cluster: Cluster, survey: SurveyedRun, components: Coll
     no longer talk to the others. `mesosctl.operations.hooks` advances the phases during the run.
     """
     cluster = tls.keep_current_phase(cluster, survey.all_facts)
+    # Earlier releases gave all agents one credential. Keep it valid until every agent has its own.
     if cluster.vault and "mesos" in components:
         cluster = shared_login.keep_while_needed(cluster, survey.all_facts, list(survey.facts))
     return cluster

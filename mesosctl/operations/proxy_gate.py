@@ -1,7 +1,12 @@
 """Tests the HTTP proxy from the hosts before an operation writes new proxy settings to them.
 
-A wrong password or address would cut every tool on the hosts off from the internet. A "trial" is the result of one
-host's test of one proxy address.
+A wrong password or address would cut every tool on the hosts off from the internet. Words used here:
+
+- A "trial" is the result of one host's test of one proxy address.
+- A "finding" is a trial, or a `ProxyOverride`: a file on a host that takes precedence over mesosctl's proxy settings.
+- The "previous" proxy is the one that a host uses now, before the operation. `proxy_present` reads it from the facts
+  that the host has reported.
+- The "exceptions" are the destinations that bypass the proxy (`no_proxy`).
 """
 
 from __future__ import annotations
@@ -26,9 +31,10 @@ Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
 def try_changed_settings(context: ClusterReader, *, command: str = "", always: bool = False) -> None:
     """Test the inventory's proxy if any selected host has other settings now, or if `always` is set.
 
-    Raises RefusedError if the proxy rejects the credentials, or if it is unreachable while the present one works. Other
-    findings are printed as warnings. The runner calls this for every operation that writes the settings. A refusal
-    recommends the `--accept` option of `command`.
+    Raises RefusedError if the proxy rejects the credentials, or if it is unreachable while the previous proxy works.
+    Other failed trials are printed as warnings. The error recommends the `--accept` option of `command`.
+
+    This is called before every operation that writes the proxy settings.
     """
     if not context.cluster.proxy.configured:
         return
@@ -43,13 +49,13 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
     with context.on(*reached).open_run() as run:
         trials = proxy_trial.gather(run)
 
-    # If only the hosts that bypass the proxy change, nothing is refused. That cuts no host off, and an expired password
-    # must not keep a host from being removed.
+    # If only the exceptions change, nothing is refused. Such a change cuts no host off. It also happens when a host is
+    # removed, and an expired proxy password must not prevent the removal.
     if always or previous:
         problems = list(_find_unusable(trials))
         is_dead = any(problem.id == UNREACHABLE for problem in problems)
         if is_dead and not any(_is_usable(context.on(*hosts), proxy) for proxy, hosts in previous.items()):
-            # No present proxy works either, so nothing would get worse.
+            # No previous proxy works either, so nothing would get worse.
             problems = [problem for problem in problems if problem.id != UNREACHABLE]
         refuse(problems, context.accepted, command=command)
 
@@ -59,14 +65,15 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
 
 
 def list_reached_hosts(context: ClusterReader) -> list[Host]:
-    """Return the selected hosts whose facts could be gathered."""
+    """Return the hosts that `--limit` selects, and whose facts could be gathered."""
     return [host for host in context.limit.hosts if host.name in context.facts]
 
 
 def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
-    """Return the proxy settings that the run would replace, each with the hosts that have them.
+    """Return the proxy settings that the operation would replace, each with the hosts that have them.
 
-    Settings count if their addresses or credentials differ from the inventory's. A new host has an empty `Proxy`.
+    Settings are included only if their addresses or credentials differ from the inventory's. A new host has an empty
+    `Proxy`.
     """
     declared = _extract_access(context.cluster.proxy)
     previous: dict[Proxy, list[Host]] = {}

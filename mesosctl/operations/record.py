@@ -1,7 +1,11 @@
 """Stores the next revision of the cluster record on the servers, before a run changes anything else.
 
 The record is what the servers remember about their cluster, such as its members. Every control machine (a machine on
-which mesosctl runs) learns it from them. `tasks/record` decides its content.
+which mesosctl runs) reads the record from the servers. `tasks/record` decides its content.
+
+A "run" is one pass over a set of hosts, in stages. Each stage applies some "components", such as ZooKeeper, by bringing
+their "resources", such as files, into the desired state. The component `identity` stores on a host which cluster it
+belongs to. "Facts" are what a host has reported about itself.
 """
 
 from __future__ import annotations
@@ -38,7 +42,7 @@ def compute_next_revision(
     if not cluster.record:
         return None
 
-    # SSH keys are added to a record that exists, but do not begin one.
+    # New SSH keys go into a stored record, but are no reason to create one. Revision 0 has never been stored.
     updates_keys = "ssh_keys" in components and cluster.record.revision
     if not (configures(components) or updates_keys):
         return None
@@ -58,8 +62,9 @@ def store_next_revision(
 ) -> Cluster:
     """Store the next revision on all servers that have `facts`, and return the cluster with that revision.
 
-    This includes servers that are not part of the run. Raises MesosctlError if servers answer but none stores it,
-    because other control machines would then undo the run's changes.
+    This includes servers that are not part of the run. Raises MesosctlError if servers answer but none stores the
+    revision. Other control machines would then not learn of the run's changes, and would undo them. A dry run, in which
+    `mode.write` is false, stores nothing.
     """
     servers = [host for host in identity.servers(cluster) if host.name in facts]
     record = compute_next_revision(cluster, facts, components, write=mode.write) if servers else None

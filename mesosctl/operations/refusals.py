@@ -1,6 +1,6 @@
-"""Turns the findings of the safety checks into the error that stops an operation.
+"""Turns the problems that the safety checks have found into the error that stops an operation.
 
-A "refusal" is a `Problem` that stops an operation. The operator can override some of them with `--accept ID`.
+A "refusal" is a `Problem` that stops an operation. The operator can override some refusals with `--accept ID`.
 """
 
 from __future__ import annotations
@@ -13,7 +13,9 @@ from mesosctl.problems.accepted import Accepted
 
 
 class SafetyRefusal(RefusedError):
-    """The error for failed safety checks. `command` is the one whose `--accept` overrides them."""
+    """The error for failed safety checks. `command` is the mesosctl command to which the operator can add
+    `--accept`.
+    """
 
     def __init__(
         self, refusals: Sequence[Problem], command: str, result: str = "nothing was changed", notes: Iterable[str] = ()
@@ -35,15 +37,15 @@ class SafetyRefusal(RefusedError):
         return "\n".join(lines)
 
     def explain_how_to_accept(self, refusal: Problem) -> str:
-        # This is deliberately not a whole command to copy. It would lack the operator's arguments, and without --limit
-        # it would accept the problem for more hosts.
+        # This is deliberately not a whole command to copy. Such a command would lack the operator's other arguments,
+        # and without their --limit it would accept the problem for more hosts.
         return f"add --accept {refusal.id} to `mesosctl {self._command}`"
 
 
 def refuse(refusals: Iterable[Problem], accepted: Accepted | None = None, *, command: str = "") -> None:
-    """Raise SafetyRefusal for the refusals that are not `accepted`, and do nothing if there is none.
+    """Raise SafetyRefusal for the refusals that the operator has not `accepted`, and do nothing if there is none.
 
-    The error recommends the `--accept` of `command`, or else that of the operation's command.
+    The error recommends adding `--accept` to `command`, which is by default the command that is running.
     """
     accepted = accepted or Accepted()
     if remaining := [refusal for refusal in refusals if not accepted.covers(refusal)]:

@@ -1,7 +1,8 @@
 """Caches the facts that an operation has gathered from its hosts, and the SSH connections to them.
 
-That cache is called the "survey". An operation makes several "runs" over its hosts, to check, to try out and to apply
-its plan. They share the survey until a host may have changed.
+That cache is called the "survey". An operation makes several passes over its hosts, called "runs": for the safety
+checks, for the dry run, and to apply its plan. The runs share the survey until a host may have changed. A "transport"
+holds the SSH connections of a run.
 """
 
 from __future__ import annotations
@@ -19,17 +20,17 @@ from mesosctl.transport import Transport
 
 @dataclass(slots=True)
 class Survey:
-    """What one operation knows about its hosts. All readers and writers of the operation share this object.
+    """What one operation knows about its hosts. All parts of the operation share this object.
 
     While the survey is current, later runs use its facts and its connections instead of asking the hosts again. It
     expires whenever a host may have changed:
 
-    - after a run that could write, and after a change through an API or on the control machine;
+    - after a run that could write, and after a change through an API or on the machine where mesosctl runs;
     - after a question, because the operator may have taken a long time to answer;
     - after Ctrl-C, which cuts the connections.
 
-    The next run then connects again, and its safety checks see new facts. `facts` and `unreachable` do not expire:
-    they describe the hosts as they were before the operation changed them.
+    The next run then connects again, and gathers new facts for its safety checks. The fields `facts` and `unreachable`
+    are kept all the same. They then describe the hosts as they were before the operation changed them.
     """
 
     facts: dict[str, Facts] = field(default_factory=dict)
@@ -42,10 +43,10 @@ class Survey:
     """The run that has gathered the facts and holds the connections. None unless the survey is current."""
 
     def gather(self, run: Run, *, unlocked: Collection[str]) -> None:
-        """Add the facts of a new run's hosts, and keep its connections open until the survey expires.
+        """Gather the facts of a new run's hosts, and keep the run's connections open until the survey expires.
 
-        A run with a lock also locks its hosts, except those in `unlocked`. Raises RefusedError if somebody else holds
-        one of the locks.
+        If the run is one that locks its hosts against other operators, it does so now, except for the hosts in
+        `unlocked`. Raises RefusedError if somebody else holds one of the locks.
         """
         self.expire()
         self._run = run
@@ -58,7 +59,9 @@ class Survey:
         return host in self.facts or host in self.unreachable
 
     def adopt_resolved_cluster(self, unresolved: Cluster, resolved: Cluster) -> None:
-        """Keep the survey valid after the cluster has been "resolved", that is, completed with the survey's facts."""
+        """Let the survey serve runs on the `resolved` cluster, which is `unresolved` completed with the survey's
+        facts.
+        """
         if self._run and self._run.cluster == unresolved:
             self._run.cluster = resolved
 
