@@ -192,6 +192,6 @@ def format_route(address: str, ssh_address: str | None, jump: str | None) -> str
     return " via ".join(filter(None, (address, ssh_address, jump)))
 
 
-def is_noted(inventory: Path, note: Path) -> bool:
+def is_noted(inventory: Path, list_file: Path) -> bool:
     """Return whether `list_file`, which has one path a line, contains the path of this inventory."""
-    return os.path.realpath(inventory) in read_lines_or_empty(note)
+    return os.path.realpath(inventory) in read_lines_or_empty(list_file)

@@ -89,11 +89,11 @@ def parse_authorities(pem: str) -> tuple[Authority, ...]:
     except (binascii.Error, ValueError):
         return ()
 
-    return tuple(
-        Authority(hashlib.sha256(der).hexdigest(), name_match[1].decode())
-        for der in certificates
-        if (name_match := _CA_NAME_SUFFIX.search(der))
-    )
+    authorities: list[Authority] = []
+    for der in certificates:
+        if name_match := _CA_NAME_SUFFIX.search(der):
+            authorities.append(Authority(fingerprint=hashlib.sha256(der).hexdigest(), made=name_match[1].decode()))
+    return tuple(authorities)
 
 
 class Identity(NamedTuple):
@@ -167,9 +167,11 @@ def merge_revocations(*copies: Iterable[Revocation]) -> tuple[Revocation, ...]:
     merged: list[Revocation] = []
     index_by_key: dict[tuple[str, str], int] = {}
     for revocation in (revocation for copy in copies for revocation in copy):
+        # Find an earlier revocation with the same (host, certificate). "" stands for having no certificate.
         keys = [(revocation.host, certificate) for certificate in revocation.certificates or ("",)]
-        index = next((index_by_key[key] for key in keys if key in index_by_key), len(merged))
-        if index == len(merged):
+        index = next((index_by_key[key] for key in keys if key in index_by_key), None)
+        if index is None:
+            index = len(merged)
             merged.append(revocation)
 
         existing = merged[index]

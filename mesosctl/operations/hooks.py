@@ -95,8 +95,10 @@ class ZooKeeperTls(Hook):
         not change the phase, because its rollback could not undo that.
         """
         run = self.run
-        is_whole = set(tasks.STAGES) <= {step.stage for step in self.steps} and len(run.hosts) == len(cluster.hosts)
-        if is_whole and all(run.is_alive(host.name) for host in cluster.with_role(Role.ZOOKEEPER)):
+        is_full_bootstrap = set(tasks.STAGES) <= {step.stage for step in self.steps} and len(run.hosts) == len(
+            cluster.hosts
+        )
+        if is_full_bootstrap and all(run.is_alive(host.name) for host in cluster.with_role(Role.ZOOKEEPER)):
             return tls.plan_phases(cluster, run.facts)
         return []
 

@@ -39,20 +39,23 @@ def find_refusals(context: ClusterReader, leaving: Collection[str], *, configure
     their roles.
     """
     cluster = context.cluster
+    # Stop here if a machine is listed wrongly. Its member would also look unlisted, and the advice for that is wrong.
     if configures and (mistaken := _find_mistaken_machines(context)):
-        return mistaken  # the advice for a missing member would be wrong
+        return mistaken
 
     unlisted = members.find_unlisted(cluster, context.facts)
     leaving = {*leaving, *(member.name for member in unlisted if _is_half_removed(cluster, member))}
     unlisted = [member for member in unlisted if member.name not in leaving]
 
-    facts = _gather_facts(context, [members.build_host(cluster, member) for member in unlisted])
-    problems = list(membership.find_refusals(cluster, context.facts, facts, leaving))
+    unlisted_facts = _gather_facts(context, [members.build_host(cluster, member) for member in unlisted])
+    problems = list(membership.find_refusals(cluster, context.facts, unlisted_facts, leaving))
 
     # If SSH does not reach an unlisted agent, ask the masters whether it has tasks.
-    judged = {*facts, *(host for problem in problems for host in problem.hosts)}
-    silent = [member for member in unlisted if Role.AGENT in member.roles and member.name not in judged]
-    problems += _find_agents_with_tasks(context, silent)
+    already_checked = {*unlisted_facts, *(host for problem in problems for host in problem.hosts)}
+    unreachable_agents = [
+        member for member in unlisted if Role.AGENT in member.roles and member.name not in already_checked
+    ]
+    problems += _find_agents_with_tasks(context, unreachable_agents)
 
     if configures:
         problems += membership.check_new_servers_reachable(cluster, context.unreachable)
@@ -72,10 +75,10 @@ def announce_changes(context: ClusterReader, leaving: Collection[str]) -> None:
 def _announce_addresses(context: ClusterReader) -> None:
     """Print the addresses that hosts are about to get, and warn of entries that will cause trouble."""
     cluster, facts = context.cluster, context.facts
-    surveyed = [host for host in cluster.hosts if host.name in facts]
+    reached = [host for host in cluster.hosts if host.name in facts]
     # `place` is set if a host's address was worked out, instead of being its entry. Announce the addresses that differ
     # from those which the hosts have stored.
-    readdressed = [host for host in surveyed if host.place and host.address not in own_addresses(facts[host.name])]
+    readdressed = [host for host in reached if host.place and host.address not in own_addresses(facts[host.name])]
     if readdressed:
         width = max(len(host.name) for host in readdressed)
         lines = "".join(f"\n  {host.name:{width}}  {host.address}" for host in readdressed)
@@ -86,9 +89,10 @@ def _announce_addresses(context: ClusterReader) -> None:
             why = f"{host.entry} means a different host on each control machine"
             context.events.warn(f"note: {why}; to share the inventory, list the host by its name")
 
-    for host in surveyed:
+    for host in reached:
         hostname = agent_hostname(cluster, host)
-        if host.has(Role.AGENT) and hostname == host.name != host.ip and is_address(hostname):
+        is_named_after_other_address = hostname == host.name and hostname != host.ip and is_address(hostname)
+        if host.has(Role.AGENT) and is_named_after_other_address:
             context.events.warn(
                 f"warning: the agent at {host.ip} registers as {hostname}, where health checks and the ingress "
                 f"will not reach its tasks. After this run, delete `{hostname}=` from its entry and bootstrap again"
@@ -121,21 +125,21 @@ def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
     """
     cluster, facts = context.cluster, dict(context.facts)
     facts |= _gather_facts(context, _list_possible_doubles(context))
-    if twice := list(machines.find_duplicate_machines(cluster, facts)):
-        return twice
+    if duplicates := list(machines.find_duplicate_machines(cluster, facts)):
+        return duplicates
 
     # A host that seems to be a member under a new entry may be a clone of it. To tell, ask whether a machine still
     # answers at the member's former entry.
-    former = [
+    former_hosts = [
         members.build_host(cluster, member)
         for member, host in members.find_successors(cluster, facts)
         if host.name in facts
     ]
-    answers = _gather_facts(context, former)
-    at_former = {host.entry: answers[host.name] for host in former if host.name in answers}
+    answers = _gather_facts(context, former_hosts)
+    facts_at_former_entries = {host.entry: answers[host.name] for host in former_hosts if host.name in answers}
     return [
         problem
-        for problem in machines.check_changed_entries(cluster, facts, at_former)
+        for problem in machines.check_changed_entries(cluster, facts, facts_at_former_entries)
         if not context.accepted.covers(problem)
     ]
 
@@ -147,14 +151,16 @@ def _list_possible_doubles(context: ClusterReader) -> list[Host]:
     unlisted, all new hosts are suspect too, because one of them may be that member.
     """
     cluster, facts = context.cluster, context.facts
-    recorded = cluster.record.roles if cluster.record else {}
-    new = [host for host in cluster.hosts if host.entry not in recorded]
-    claimed_addresses = {address for host in new if host.name in facts for address in own_addresses(facts[host.name])}
+    roles_by_member_entry = cluster.record.roles if cluster.record else {}
+    new_hosts = [host for host in cluster.hosts if host.entry not in roles_by_member_entry]
+    claimed_addresses = {
+        address for host in new_hosts if host.name in facts for address in own_addresses(facts[host.name])
+    }
 
-    doubles = [host for host in cluster.hosts if host.entry in claimed_addresses]
+    suspects = [host for host in cluster.hosts if host.entry in claimed_addresses]
     if members.find_unlisted(cluster, facts):
-        doubles += new
-    return [host for host in doubles if host.name not in facts and host.name not in context.unreachable]
+        suspects += new_hosts
+    return [host for host in suspects if host.name not in facts and host.name not in context.unreachable]
 
 
 def _is_half_removed(cluster: Cluster, member: Member) -> bool:
@@ -173,13 +179,13 @@ def _gather_facts(context: ClusterReader, hosts: Sequence[Host]) -> dict[str, Fa
     return run.facts
 
 
-def _find_agents_with_tasks(context: ClusterReader, silent: Sequence[Member]) -> Iterator[Problem]:
+def _find_agents_with_tasks(context: ClusterReader, unreachable_agents: Sequence[Member]) -> Iterator[Problem]:
     """Yield a refusal for each of these agents that has tasks, according to the masters.
 
     An agent that SSH does not reach may still be connected to the masters. One that is not connected either is dead,
     and has no tasks to lose.
     """
-    if not silent:
+    if not unreachable_agents:
         return
     # Imported only when needed, because most operations call no API.
     from mesosctl.clients.master import find_agent_of_host
@@ -191,7 +197,7 @@ def _find_agents_with_tasks(context: ClusterReader, silent: Sequence[Member]) ->
         # Refuse nothing if the masters do not answer, since this operation may be the one that repairs them.
         return
 
-    for member in silent:
+    for member in unreachable_agents:
         agent = find_agent_of_host(members.build_host(context.cluster, member), agents)
         # The masters report a draining agent as deactivated instead of connected, although it is alive.
         if not agent or not (agent.connected or agent.deactivated):

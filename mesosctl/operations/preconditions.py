@@ -39,11 +39,11 @@ def require_reachable(*roles: Role) -> Precondition:
 
     def check(context: ClusterReader) -> None:
         hosts = [host for host in context.cluster.hosts if not roles or host.roles & set(roles)]
-        if silent := _list_unreachable(context, hosts):
-            failure = context.unreachable[silent[0]]
+        if unreachable := _list_unreachable(context, hosts):
+            failure = context.unreachable[unreachable[0]]
             raise MesosctlError(
-                f"{host_list(silent, 60)} cannot be reached; nothing was changed\n"
-                f"  {silent[0]}: {failure.cause}: {failure.message}",
+                f"{host_list(unreachable, 60)} cannot be reached; nothing was changed\n"
+                f"  {unreachable[0]}: {failure.cause}: {failure.message}",
                 fix="\n  ".join(filter(None, (failure.fix, LOST))),
             )
 
@@ -55,19 +55,19 @@ def require_spare_voter(context: ClusterReader) -> None:
 
     A "voter" is a host that runs such a service.
     """
-    voting = {stage.quorum_role for stage in STAGES}
+    quorum_roles = {stage.quorum_role for stage in STAGES}
     refusals = []
-    for component in (candidate for candidate in COMPONENTS if candidate.role in voting):
+    for component in (candidate for candidate in COMPONENTS if candidate.role in quorum_roles):
         voters = context.cluster.with_role(component.role)
-        silent = _list_unreachable(context, voters)
+        unreachable = _list_unreachable(context, voters)
         is_running = any(component.service in facts.running for facts in context.facts.values())
 
         # With fewer than three voters, every restart loses the quorum, so it would not help to refuse.
-        lacks_spare = len(voters) >= 3 and len(voters) - len(silent) <= majority(len(voters))
+        lacks_spare = len(voters) >= 3 and len(voters) - len(unreachable) <= majority(len(voters))
         if is_running and lacks_spare:
             what = f"cannot be reached, so a restart of {component.service} on another host would cost the quorum"
             fix = f"bring it back first. {LOST}"
-            refusals.append(Problem(id="no-spare-voter", hosts=tuple(silent), text=what, fix=fix))
+            refusals.append(Problem(id="no-spare-voter", hosts=tuple(unreachable), text=what, fix=fix))
     refuse(refusals)
 
 
@@ -79,11 +79,11 @@ def require_quorum_without(leaving: str) -> Precondition:
 
     def check(context: ClusterReader) -> None:
         staying = [host for host in context.cluster.with_role(Role.ZOOKEEPER) if host.name != leaving]
-        silent = _list_unreachable(context, staying)
-        if silent and 0 < len(staying) - len(silent) < majority(len(staying)):
+        unreachable = _list_unreachable(context, staying)
+        if unreachable and 0 < len(staying) - len(unreachable) < majority(len(staying)):
             what = f"cannot be reached, so ZooKeeper would have no quorum without {leaving}"
             fix = "bring it back first. If most ZooKeeper servers are permanently lost: mesosctl recover quorum HOST…"
-            refuse([Problem(id="no-quorum", hosts=tuple(silent), text=what, fix=fix)])
+            refuse([Problem(id="no-quorum", hosts=tuple(unreachable), text=what, fix=fix)])
 
     return check
 

@@ -40,9 +40,10 @@ def prepare_cluster_for_run(
     configures = not _CONFIGURED.isdisjoint(components)
 
     if store and "zookeeper_package" in components:
-        from mesosctl.distribution import tarball  # also imports everything that downloads
+        # Imported only when needed, because it loads all the code for downloads.
+        from mesosctl.distribution import tarball
 
-        tarball.ensure_pinned(cluster, survey.facts)
+        tarball.ensure_pinned(cluster, survey.facts)  # Downloads ZooKeeper, if a host needs the tarball.
 
     hosts_get_secrets = configures and cluster.vault and survey.facts
     if store and hosts_get_secrets:
@@ -55,8 +56,10 @@ def prepare_cluster_for_run(
         cluster = replace(cluster, keys=choose_keys(cluster, facts, store=store))
 
     if "mesos_package" in components:
-        from mesosctl.distribution import bundled  # importing it takes a sixth of most commands' start
+        # Imported only when needed, because it would take a sixth of the time that most commands need to start.
+        from mesosctl.distribution import bundled
 
+        # Add mesosctl's own Mesos runtime, packed for each platform among the hosts.
         cluster = bundled.attach_bundles(cluster, survey.facts)
 
     # `survey.servers` is None if the servers outside the run were not asked, so that their phases are unknown.

@@ -23,6 +23,7 @@ from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
 from mesosctl.tasks.common.proxy_url import format_login
 
+# The ids of this module's problems, which the operator can pass to `--accept`.
 REFUSED_LOGIN, UNREACHABLE = "proxy-login", "proxy-unreachable"
 
 Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
@@ -53,8 +54,8 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
     # removed, and an expired proxy password must not prevent the removal.
     if always or previous:
         problems = list(_find_unusable(trials))
-        is_dead = any(problem.id == UNREACHABLE for problem in problems)
-        if is_dead and not any(_is_usable(context.on(*hosts), proxy) for proxy, hosts in previous.items()):
+        is_unreachable = any(problem.id == UNREACHABLE for problem in problems)
+        if is_unreachable and not any(_is_usable(context.on(*hosts), proxy) for proxy, hosts in previous.items()):
             # No previous proxy works either, so nothing would get worse.
             problems = [problem for problem in problems if problem.id != UNREACHABLE]
         refuse(problems, context.accepted, command=command)
@@ -91,12 +92,14 @@ def _extract_access(proxy: Proxy) -> tuple[str, ...]:
 
 def _find_unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
     """Yield a problem for each proxy that refuses the credentials, or that no host reaches."""
-    silent = (TrialResult.UNREACHABLE, TrialResult.UNTRIED)
-    answering = {trial.proxy for host_trials in trials.values() for trial in host_trials if trial.result not in silent}
+    unanswered = (TrialResult.UNREACHABLE, TrialResult.UNTRIED)
+    answering_proxies = {
+        trial.proxy for host_trials in trials.values() for trial in host_trials if trial.result not in unanswered
+    }
     for hosts, trial in group_by_finding(trials):
         if trial.result is TrialResult.REFUSED:
             yield Problem(REFUSED_LOGIN, hosts, trial.message, trial.fix, may_be_accepted=True)
-        elif trial.result is TrialResult.UNREACHABLE and trial.proxy not in answering:
+        elif trial.result is TrialResult.UNREACHABLE and trial.proxy not in answering_proxies:
             text = f"{trial.message}; the present proxy works"
             yield Problem(UNREACHABLE, hosts, text, trial.fix, may_be_accepted=True)
 

@@ -29,7 +29,7 @@ from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage, identity, resources_of
 from mesosctl.tasks.record import cache, revision
 
-STAGE = Stage("record", "The cluster's record on its servers", ())
+STAGE = Stage("record", "The cluster's record on its servers", components=())
 _IDENTITY = replace(STAGE, components=("identity",))
 STEP = Step(_IDENTITY, partial(resources_of, _IDENTITY))
 """The step of a run that only brings the record up to date."""
@@ -78,10 +78,10 @@ def store_next_revision(
         }
 
     failures: dict[str, HostFailure] = {}
-    outside = [host for host in servers if host.name not in run.report.hosts]
-    if mode.write and outside:
-        with run.for_other_hosts(outside) as other_run:
-            failures |= _apply_record(other_run, compute_resources(outside), mode)
+    servers_outside_run = [host for host in servers if host.name not in run.report.hosts]
+    if mode.write and servers_outside_run:
+        with run.for_other_hosts(servers_outside_run) as other_run:
+            failures |= _apply_record(other_run, compute_resources(servers_outside_run), mode)
     failures |= _apply_record(run, compute_resources([cluster.host(host.name) for host in run.alive]), mode)
 
     if mode.write:
