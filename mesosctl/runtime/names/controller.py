@@ -1,10 +1,11 @@
-"""The main program of mesos-names, the service on each agent host that serves DNS names and virtual IPs (VIPs) for
-apps.
+"""The main program of mesos-names, the service on each agent host that gives apps DNS names and virtual IPs (VIPs).
 
-The controller starts three programs: the DNS forwarder that tasks query (the "resolver"), unbound, which holds the
-cluster's records, and HAProxy, which balances the VIPs. It updates them whenever Marathon's apps, the settings or the
-host's DNS configuration change, and writes the resolv.conf files that tasks use. It reports its health in
-`status.json`, which `mesosctl status` reads.
+The controller starts three programs. The DNS forwarder (the "resolver") receives the queries of Mesos tasks, unbound
+holds the cluster's records, and HAProxy balances the VIPs. The controller updates them whenever Marathon's apps, the
+settings or the host's DNS configuration change. It also writes the resolv.conf files that tasks use.
+
+Problems of the service ("findings") are written to `status.json`, which `mesosctl status` reads. Each finding has a
+message, and a `NamesTrouble` as its code.
 """
 
 from __future__ import annotations
@@ -204,8 +205,9 @@ class NamesController:
             self._mounted = mounted
 
     async def _watch_files_and_programs(self) -> None:
-        """Reload the settings and the host's DNS files when they change. Raises ChildProcessError if a program
-        exits.
+        """Reload the settings and the host's DNS files when they change.
+
+        Raises ChildProcessError if the forwarder, unbound or HAProxy exits.
         """
         previous_identities: list[_FileIdentity | None] = []
         programs: dict[str, ForwarderProcess | Unbound | VipBalancer]
@@ -240,8 +242,8 @@ class NamesController:
     async def _monitor_health(self) -> None:
         """Periodically probe the network, save the known names, retry failed updates, and write the status file.
 
-        Tasks that the resolver does not answer are switched to the host's DNS servers, because their resolv.conf has no
-        fallback.
+        While the resolver does not answer, tasks are switched to the host's DNS servers. They could not resolve any
+        name otherwise, because their resolv.conf lists only the resolver.
         """
         while True:
             await self._network.check_and_repair(self._dns.bridge_networks, has_vips=self._balancer.has_vips)
@@ -296,6 +298,7 @@ class NamesController:
         for id, app in known.apps.items():
             yield from (f"{id}: {problem}" for problem in app.problems)
             for vip in app.vips:
+                # A VIP that has no address after an update did not fit into the network of the VIPs.
                 if is_up_to_date and vip.name not in known.vips:
                     yield f"{id}: {vip.name}.{VIP_DOMAIN} is not served: names.network is full"
 
@@ -333,6 +336,7 @@ def _get_file_identity(path: str | Path) -> _FileIdentity | None:
 
 def _stop_leftover_programs(run_dir: str) -> None:
     """Stop the programs that a killed controller left behind: kill its unbound, and make its HAProxy stop listening."""
+    # Each program is recognized by the configuration file on its command line.
     signals = {f"{run_dir}/{CONFIGURATION}": signal.SIGKILL, f"{run_dir}/haproxy.cfg": signal.SIGUSR1}
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):  # the process may have exited
@@ -345,6 +349,7 @@ def _stop_leftover_programs(run_dir: str) -> None:
 def _notify_systemd(state: bytes) -> None:
     if path := os.environ.get("MESOS_NOTIFY_SOCKET"):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
+            # A leading "@" stands for the null byte that begins the name of an abstract socket.
             connection.sendto(state, path.replace("@", "\0", 1) if path[0] == "@" else path)
 
 

@@ -29,6 +29,7 @@ from mesosctl.shared.marathon_model.names import NamedApp, NamesAnswer, Relative
 
 _RETRY_SECONDS = 0.5
 _LOOKUP_SECONDS = 60.0
+"""How long the address of a host is used before its name is looked up again."""
 _NO_STATE_MESSAGE = "Marathon has no state at all, so the last names are kept; deploying any app replaces them"
 _replace = msgspec.structs.replace
 
@@ -57,7 +58,11 @@ def _normalize_ip(host: str) -> str:
 
 
 class NameFeed(MarathonFollower):
-    """Updates `known` from Marathon and from DNS lookups, and sets the event `changed` after each update."""
+    """Updates `known` from Marathon and from DNS lookups, and sets the event `changed` after each update.
+
+    The base class calls `_poll` in a loop. Its attribute `trouble` says why the names may be out of date, and is empty
+    if nothing is wrong.
+    """
 
     def __init__(self, settings: Callable[[], NamesSettings], changed: asyncio.Event) -> None:
         super().__init__(settings, "names", _RETRY_SECONDS)
@@ -116,6 +121,7 @@ class NameFeed(MarathonFollower):
             self._saved = content
 
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
+        """Wait for Marathon's next answer, apply it, and return its digest. `digest` identifies the previous answer."""
         answer = await self._fetch_next_answer(session, url, "/v2/names", digest, NamesAnswer)
         if answer.digest != digest:
             self.apply_answer(answer)

@@ -1,9 +1,11 @@
-"""The DNS forwarder of mesos-names, which tasks use as their name server.
+"""The DNS forwarder of mesos-names, which Mesos tasks use as their name server.
 
 It passes queries for the cluster's zones to unbound, and all others to the host's DNS servers. It runs as a separate
-process, so that it needs no privileges and is not delayed by the controller, the service's main process. It also
-outlives the controller for a while, so that other names still resolve during a restart for programs that have not
-reread resolv.conf. The controller passes it the sockets, and sends it rules as lines of JSON on standard input.
+process, so that it needs no privileges and is not delayed by the controller, the main process of mesos-names. The
+controller passes it the sockets, and sends it rules as lines of JSON on standard input.
+
+The forwarder outlives the controller for a while. Programs that have not reread resolv.conf keep querying it during a
+restart of mesos-names, and can thus still resolve names outside the cluster.
 
 Neither of the usual programs can do this job. dnsmasq either waits for a failing server or loses the answers of the
 servers after it. unbound sends a new query for each link of a CNAME chain, and discards late answers.
@@ -36,9 +38,10 @@ Each list has its own limit, so that unresponsive servers cannot crowd out queri
 """
 MAX_CONNECTIONS = 200
 _USER = "unbound"
+"""The unprivileged user as which the forwarder runs."""
 _IDLE_SECONDS = 20
 _LINGER_SECONDS = 60
-"""How long the forwarder keeps answering after the controller has exited, unless a new one replaces it."""
+"""How long the forwarder keeps answering after the controller has exited, unless a new forwarder replaces it."""
 
 
 class ForwardingRules(msgspec.Struct, frozen=True, kw_only=True):
@@ -89,9 +92,7 @@ class ForwarderProcess:
             return await asyncio.create_subprocess_exec(*command, stdin=asyncio.subprocess.PIPE, pass_fds=descriptors)
 
     async def _bind(self, endpoint: socket.socket) -> None:
-        """Bind a socket, retrying for two seconds, because the previous forwarder needs a moment to free the TCP
-        port.
-        """
+        """Bind a socket. Retry for two seconds, because the previous forwarder needs a moment to free the TCP port."""
         for _ in range(20):
             with contextlib.suppress(OSError):
                 return endpoint.bind(self._address)
@@ -116,9 +117,7 @@ class DnsForwarder(asyncio.DatagramProtocol):
         self.apply_rules(rules)
 
     def apply_rules(self, rules: ForwardingRules) -> None:
-        """Switch to new rules. Server lists that are still needed keep their state, such as which servers are
-        silent.
-        """
+        """Switch to new rules. Server lists that are still needed keep their state, such as which servers are down."""
         needed = {(rules.authority,), *rules.clients.values()}
         for addresses in self._lists.keys() - needed:
             for server in self._lists.pop(addresses).servers:
@@ -223,8 +222,9 @@ async def _serve(datagrams: socket.socket, listener: socket.socket) -> None:
 
 
 def _is_free(address: tuple[str, int]) -> bool:
-    """Return whether the TCP port can be bound. It cannot once a successor listens, or the host has lost the
-    address.
+    """Return whether the TCP port can be bound.
+
+    It cannot be bound once a new forwarder listens on it, or if the host has lost the IP address.
     """
     with socket.socket() as probe, contextlib.suppress(OSError):
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

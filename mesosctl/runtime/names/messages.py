@@ -95,6 +95,7 @@ def read_query(message: bytes) -> DnsQuery:
     try:
         header = parse_header(message)
         labels, position = [], _HEADER.size
+        # Each label of the name follows a byte with its length, and the length 0 ends the name.
         while length := message[position]:
             if length > _LONGEST_LABEL:
                 raise ValueError("the name of the question is compressed")

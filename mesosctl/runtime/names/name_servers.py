@@ -1,12 +1,12 @@
 """Resolves one DNS query through a list of upstream name servers, for the DNS forwarder of mesos-names.
 
-Messages are passed on unchanged, and nothing is cached. A task must do as well as it would with either C library on the
-host. glibc asks the servers in order, which matters because a later server may not know a company's internal names.
-musl asks all at once, so it never waits for a server that is down.
+Messages are passed on unchanged, and nothing is cached. For a Mesos task, lookups through the forwarder must work as
+well as direct lookups with glibc or musl. glibc asks the servers in order, which matters because a later server may not
+know a company's internal names. musl asks all at once, so it never waits for a server that is down.
 
-This module combines the two. It asks the next server as soon as one has failed or is late. A positive answer is
+This module combines the two methods. It asks the next server as soon as one has failed or is late. A positive answer is
 returned at once. A denial ("no such name or record") is returned only after the servers earlier in the list have had
-time to answer.
+time to answer. A server that answers nothing at all is called "silent", and is asked last.
 """
 
 from __future__ import annotations
@@ -188,7 +188,9 @@ class _Lookup:
         return replies[0][1] if have_all_failed else None
 
     def _awaits_earlier_server(self) -> bool:
-        """Return whether a server that was asked before the first denying one may still answer in time."""
+        """Return whether a denial should be held back, because a server that was asked earlier may still answer in
+        time.
+        """
         if time.monotonic() - self._started >= DENIAL_SECONDS:
             return False
         for server, attempt in self._attempts.items():

@@ -1,7 +1,9 @@
-"""Runs code inside the Linux namespaces of tasks, for mesos-names.
+"""Runs code inside the Linux namespaces of Mesos tasks, for mesos-names, the service for the cluster's DNS names.
 
 The service uses this to mount its resolv.conf into running tasks, and to probe DNS from the network of a container. No
-program is executed there. A short-lived thread enters the namespace with setns(2) and makes the system calls.
+program is executed in those namespaces. A short-lived thread enters one with setns(2) and makes the system calls.
+
+The imported module `published` has the paths of the files that the service provides to tasks.
 """
 
 from __future__ import annotations
@@ -32,11 +34,12 @@ _libc = ctypes.CDLL(None, use_errno=True)
 def mount_resolv_conf(run_dir: str, *, serving: bool) -> None:
     """Mount the service's resolv.conf into all running non-Docker tasks if `serving`, and unmount it otherwise.
 
-    This must be repeated whenever the host renames a new file over its own resolv.conf, as NetworkManager and dhclient
-    do, because the kernel then detaches the mount.
+    `serving` is whether the service's DNS resolver works. The call must be repeated whenever the host renames a new
+    file over its own resolv.conf, as NetworkManager and dhclient do, because the kernel then detaches the mount.
     """
     folder = Path(run_dir, published.FOLDER).resolve()
     service_file = str(folder / published.HOST_FILE)
+    # The file that a task sees as /etc/resolv.conf before the change: the host's, or else the service's.
     try:
         file_to_replace = os.stat(published.RESOLV_CONF if serving else service_file)
     except FileNotFoundError:
@@ -62,6 +65,7 @@ def run_in_container_networks(work: Callable[[], T]) -> Iterator[T]:
 
     A container is skipped if `work` raises OSError there.
     """
+    # Docker names the namespace of a container by an id of twelve characters.
     for path in _DOCKER_NETWORKS.glob("????????????"):
         with contextlib.suppress(OSError):
             with path.open("rb") as namespace:
@@ -72,7 +76,7 @@ def run_in_container_networks(work: Callable[[], T]) -> Iterator[T]:
 def _iter_task_namespaces(folder: Path) -> Iterable[int]:
     """Yield a file descriptor for the mount namespace of each task. It is valid until the next one is requested.
 
-    A task's namespace is recognized by having `folder` mounted. Namespaces that a task has created within a user
+    The agent marks a task's namespace by mounting `folder` in it. Namespaces that a task has created within a user
     namespace of its own are skipped.
     """
     seen_inodes, own_user_namespace = {os.stat("/proc/self/ns/mnt").st_ino}, os.stat("/proc/self/ns/user")

@@ -1,7 +1,8 @@
 """Checks that tasks can reach the DNS resolver and the virtual IPs (VIPs) of mesos-names, and repairs the network.
 
-The service's controller calls `NetworkWatch.check_and_repair` every few seconds. It runs the tests in `probes`,
-restores missing routes and firewall rules with the service's network script, and keeps the results for the status file.
+mesos-names is the service on each agent host that gives apps DNS names. It calls `NetworkWatch.check_and_repair` every
+few seconds. That method runs the tests in `probes`, restores missing routes and firewall rules with a shell script, and
+keeps the results for the service's status file.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from mesosctl.shared.marathon_model.names_trouble import NamesFinding, NamesTrou
 log = logging.getLogger(__name__)
 
 _REPAIR_SECONDS = 10
+"""The time limit of the repair script."""
 
 
 class NetworkWatch:
@@ -56,8 +58,8 @@ class NetworkWatch:
     async def check_and_repair(self, bridge_networks: Sequence[str], *, has_vips: bool) -> None:
         """Restore missing routes, and probe the resolver and the VIPs from the host and from Docker containers.
 
-        Raises FileNotFoundError if the VIPs' network namespace is gone, because HAProxy must then be restarted in a new
-        one.
+        Raises FileNotFoundError if the network namespace in which HAProxy serves the VIPs is gone. HAProxy must then be
+        restarted in a new namespace.
         """
         namespace = self._settings.namespace
         if namespace and not os.path.exists(f"/run/netns/{namespace}"):
@@ -82,6 +84,7 @@ class NetworkWatch:
 
     async def _restore_routes(self) -> None:
         if not probes.has_routes(self._settings):
+            # Log only the first of several attempts in a row.
             if self._has_routes:
                 log.warning("restoring the routes to %s and %s", self._settings.address, self._settings.vip_network)
             await self._repair()

@@ -1,8 +1,11 @@
-"""Health probes for the DNS resolver and the virtual IPs (VIPs) of mesos-names.
+"""Health probes for the DNS resolver and the virtual IPs (VIPs) of mesos-names, the service for apps' DNS names.
 
-They make the requests that a task would make, from the host and from inside Docker containers. No app is contacted: the
-VIP probe goes to a special address at which HAProxy itself answers. `network_watch` runs these blocking functions and
-acts on the results.
+The probes make the requests that a Mesos task would make, from the host and from inside Docker containers. No app is
+contacted: the VIP probe goes to a special address at which HAProxy itself answers. `network_watch` runs these blocking
+functions and acts on the results.
+
+The VIPs normally listen in a network namespace (`settings.namespace`), which a link connects to the host. Without such
+a namespace, there is no address or route to check.
 """
 
 from __future__ import annotations
@@ -47,8 +50,8 @@ def has_address(settings: NamesSettings) -> bool:
 def has_routes(settings: NamesSettings) -> bool:
     """Return whether the host has both routes that the VIPs need.
 
-    One sends their traffic over the service's link. The other, a wider reject route, keeps that traffic from leaving
-    the host if the link goes down.
+    One sends their traffic over the link to their namespace. The other, a wider reject route, keeps that traffic from
+    leaving the host if the link goes down.
     """
     if not settings.namespace:
         return True
@@ -69,7 +72,8 @@ def vip_answers(settings: NamesSettings) -> bool:
 def bridge_is_cut_off() -> bool:
     """Return whether docker0 has containers attached, but has lost its IP network.
 
-    This needs a separate check, because `probe_from_containers` would not recognize those containers as Docker's.
+    This needs a separate check. `probe_from_containers` recognizes containers by the IP networks of the bridges, so it
+    would overlook these.
     """
     try:
         socket.if_nametoindex(_DEFAULT_BRIDGE.name)  # /sys may show another network namespace

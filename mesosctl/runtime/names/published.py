@@ -13,9 +13,10 @@ import msgspec
 RESOLV_CONF = "/etc/resolv.conf"
 RUN_DIR = "/run/mesos-names"
 FOLDER = "tasks"
-"""The folder with the files, in the service's `run_dir`.
+"""The folder with the files, inside the service's runtime directory (normally `RUN_DIR`).
 
-In a task's mount namespace it is mounted onto itself, which lets the service recognize that namespace.
+In a task's mount namespace, the folder is mounted onto itself. The service recognizes the namespaces of tasks by that
+mount.
 """
 HOST_FILE, BRIDGE_FILE = "host.conf", "bridge.conf"
 """The resolv.conf for tasks that use the host's network, and the one for tasks in a network of their own."""

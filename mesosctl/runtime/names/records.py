@@ -1,7 +1,8 @@
 """Builds the cluster's DNS records: A, AAAA and SRV records for apps, virtual IPs (VIPs), masters and agents.
 
-The names follow the scheme of Mesos-DNS. The records end up in unbound's configuration unescaped, which is safe because
-every part comes from a validated struct or is an IP address.
+The names follow the scheme of Mesos-DNS. Apps are in `DOMAIN`, which is `marathon.mesos`. The records end up unescaped
+in the configuration of the DNS server unbound. That is safe because every part comes from a validated struct or is an
+IP address.
 """
 
 from __future__ import annotations

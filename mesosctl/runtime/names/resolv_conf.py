@@ -1,8 +1,9 @@
-"""Reads the DNS configuration of the host and of Docker, and writes the resolv.conf files that tasks use.
+"""Reads the DNS configuration of the host and of Docker, and writes the resolv.conf files that Mesos tasks use.
 
-This is part of mesos-names, the service for the cluster's DNS names. While its resolver works, the files point tasks to
-that resolver. Otherwise they list the servers that tasks would use without the service. There is one file for tasks in
-the host's network, and one for containers on a Docker bridge.
+This is part of mesos-names, the service for the cluster's DNS names. While the service's DNS resolver works, the files
+point tasks to it. Otherwise they list the servers that tasks would use without the service. There is one file for tasks
+in the host's network, and one for containers on a Docker bridge. The imported module `published` has the names of the
+files. "The engine" is the Docker daemon.
 """
 
 from __future__ import annotations
@@ -20,9 +21,10 @@ from mesosctl.runtime.names import published, routing
 from mesosctl.runtime.names.settings import NamesSettings
 
 UPLINK_FILES = ("/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf")
-"""The files that list the real servers behind a local stub resolver, which bridge containers cannot reach."""
+"""The files that list the real DNS servers if the host uses a stub resolver. Bridge containers cannot reach a stub."""
 _DEFAULT_BRIDGE = "docker0"
 _BRIDGE = re.compile(r"docker_gwbridge|br-[0-9a-f]{12}")
+"""Matches the names of Docker's other bridges."""
 
 
 class ResolvConf(NamedTuple):
@@ -35,8 +37,8 @@ class ResolvConf(NamedTuple):
     def with_only_server(self, resolver: str) -> ResolvConf:
         """Return a copy that has `resolver` as its only server.
 
-        There must be no fallback servers. musl asks all servers at once, and would believe one that is quicker to deny
-        the cluster's names.
+        There must be no fallback servers. musl asks all servers at once and believes the first reply. A fallback server
+        could be the first, and would reply that the cluster's names do not exist.
         """
         return self._replace(servers=(resolver,))
 
@@ -51,9 +53,7 @@ class ResolvConf(NamedTuple):
 
 
 class HostDns(NamedTuple):
-    """How tasks would resolve names without this service: `host` in the host's network, `bridge` on Docker's
-    bridges.
-    """
+    """How tasks would resolve names without mesos-names: `host` in the host's network, `bridge` on Docker's bridges."""
 
     host: ResolvConf
     bridge: ResolvConf
@@ -63,7 +63,8 @@ class HostDns(NamedTuple):
     knows_default_bridge: bool
     """Whether Docker's default bridge was found.
 
-    It is not if the engine's command line selects another bridge. The resolver would refuse the containers on that one.
+    It is not found if the engine's command line selects a different default bridge. That bridge is missing from
+    `bridge_networks`, so the resolver would refuse the queries of its containers.
     """
 
     def servers_by_client(self, resolver: str) -> dict[str, tuple[str, ...]]:
@@ -74,7 +75,7 @@ class HostDns(NamedTuple):
 
 
 def parse(text: str, own: str) -> ResolvConf:
-    """Parse a resolv.conf. The resolver's `own` address is left out, because forwarding to it would be a loop."""
+    """Parse a resolv.conf. The server `resolver_address` is left out, so that the resolver never forwards to itself."""
     servers, search, options = list[str](), list[str](), list[str]()
     for key, *values in filter(None, (re.split("[#;]", line)[0].split() for line in text.splitlines())):
         if key == "nameserver":
@@ -87,7 +88,7 @@ def parse(text: str, own: str) -> ResolvConf:
 
 
 def _parse_addresses(texts: Iterable[str], own: str) -> Iterator[str]:
-    """Yield those of `texts` that are valid IP addresses, except `own`."""
+    """Yield those of `texts` that are valid IP addresses, except `resolver_address`."""
     for text in texts:
         with contextlib.suppress(ValueError):
             if text != own:
@@ -153,7 +154,7 @@ def read_host(settings: NamesSettings) -> HostDns:
 
 
 def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: bool) -> None:
-    """Write the tasks' resolv.conf files and the other files that `published` describes. Raises OSError.
+    """Write the tasks' resolv.conf files, a list of DNS servers for Docker, and a marker of `serving`. Raises OSError.
 
     `serving` is whether the resolver answers, and `reachable` is whether bridge containers can reach it.
     """

@@ -43,6 +43,7 @@ def find_source_address(destination: str) -> str:
     """
     with socket.socket(type=socket.SOCK_DGRAM) as connection:
         try:
+            # Connecting a UDP socket only looks up the route, so any port will do.
             connection.connect((destination, 1))
         except OSError:
             return ""

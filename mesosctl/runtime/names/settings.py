@@ -22,7 +22,7 @@ class NamesSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_
     work_dir: str
     """The directory in which the last known names are stored for the next start."""
     run_dir: str
-    """The directory for the configurations and sockets of unbound and HAProxy, the tasks' resolv.conf and
+    """The directory for unbound's and HAProxy's configurations and sockets, the tasks' resolv.conf and
     `status.json`.
     """
     address: str
@@ -32,9 +32,9 @@ class NamesSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_
     vip_network: str
     """The IPv4 network from which VIPs get their addresses."""
     namespace: str = ""
-    """The network namespace in which the VIPs listen, which is also the name of the host's link to it.
+    """The network namespace in which the VIPs listen. If empty, they listen in the host's own namespace.
 
-    If empty, they listen in the host's own namespace.
+    The network interface that connects the host to this namespace has the same name.
     """
     resolv_conf: str = "/etc/resolv.conf"
     docker_settings: str = "/etc/docker/daemon.json"

@@ -1,7 +1,7 @@
-"""Tells systemd-resolved to send queries for the cluster's domains to the resolver of mesos-names.
+"""Tells systemd-resolved to send queries for the cluster's domains to mesos-names, the cluster's DNS service.
 
 This is needed because programs on a host with nss-resolve ask systemd-resolved directly, and ignore resolv.conf. The
-domains are registered on the network link that the service creates.
+domains are registered on the network link (interface) that mesos-names creates.
 """
 
 from __future__ import annotations
@@ -28,17 +28,17 @@ shift 2
 resolvectl domain "$link" "$@" && resolvectl default-route "$link" no && resolvectl dnssec "$link" no &&
     resolvectl dnsovertls "$link" no && resolvectl dns "$link" "$address"
 """
-"""The shell program that registers the domains.
+"""The shell script that registers the domains. Its arguments are the link, mesos-names' address, and the domains.
 
-It sets the DNS server last. Without the domains, the resolver would get queries for all names, and would forward them
-back to systemd-resolved.
+It sets the link's DNS server last. If the server were set without the domains, mesos-names would get queries for all
+names, and would forward them back to systemd-resolved.
 """
 
 
 class DomainRegistration:
-    """Registers the cluster's domains with systemd-resolved, and does so again whenever it has lost them.
+    """Registers the cluster's domains with systemd-resolved, and again whenever systemd-resolved has lost them.
 
-    That happens when the service's link or resolved's own state files are deleted, and after `resolvectl revert`.
+    That happens when the link or systemd-resolved's state files are deleted, and after `resolvectl revert`.
     """
 
     def __init__(self, settings: NamesSettings) -> None:
@@ -47,8 +47,9 @@ class DomainRegistration:
         self._refusal = ""
 
     async def run(self) -> None:
-        """Check the registration every few seconds, forever. A failure is reported once it has happened twice in a
-        row.
+        """Check the registration every few seconds, forever.
+
+        The first failure is logged. From the second failure in a row, `findings` reports it too.
         """
         was_refused = False
         while True:
@@ -56,18 +57,19 @@ class DomainRegistration:
             if error and not was_refused:
                 log.warning("systemd-resolved has not accepted our domains, trying again: %s", error)
 
-            # A single refusal may come from a restart of systemd-resolved, or from a repair of our link.
+            # A single failure may come from a restart of systemd-resolved, or from a repair of the link.
             self._refusal = error if was_refused else ""
             was_refused = bool(error)
             await asyncio.sleep(_CHECK_SECONDS)
 
     def findings(self) -> Iterator[NamesFinding]:
+        """Yield a problem for the status file of mesos-names if the registration keeps failing."""
         if self._refusal:
             message = f"systemd-resolved does not take the cluster's domains: {self._refusal}"
             yield NamesFinding(NamesTrouble.SYSTEMD_RESOLVED, message)
 
     def _is_needed(self) -> bool:
-        """Return whether systemd-resolved is present, and lacks the domains or the server for the service's link."""
+        """Return whether systemd-resolved is present, and lacks the domains or the DNS server for the link."""
         if not self._link or not _RUN_DIR.exists():
             return False
 

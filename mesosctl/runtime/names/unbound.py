@@ -1,7 +1,10 @@
 """Runs unbound as the DNS server for the cluster's own names, and keeps its records up to date.
 
-unbound listens on a loopback address, where only the forwarder of mesos-names queries it, and answers from local data.
-Small updates are sent over its control socket. Large ones rewrite its configuration and reload it.
+unbound answers from local data, and listens on a loopback address. Its only client is the DNS forwarder of mesos-names,
+the service to which this module belongs. Small updates are sent over unbound's control socket. Large ones rewrite its
+configuration and reload it.
+
+`Records` maps each DNS name to the set of its records, such as `A 192.0.2.1`.
 """
 
 from __future__ import annotations
@@ -122,8 +125,8 @@ class Unbound:
         """Send unbound only the differences between its current records and `records`.
 
         unbound cannot remove one record of a name, only all of them. A name that loses a record is therefore removed
-        and added again. In between, the view "changing" serves its new records, so that no client is told that the name
-        does not exist.
+        and added again. In between, a client must not be told that the name does not exist. So its new records are
+        first put into the view called "changing", an overlay that unbound consults before its main data.
         """
         old = self._records
         changed = {name: data for name, data in records.items() if data is not old.get(name)}
