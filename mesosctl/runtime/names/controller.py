@@ -41,7 +41,8 @@ from mesosctl.shared.marathon_model.names_trouble import NamesFinding, NamesTrou
 log = logging.getLogger(__name__)
 
 _FAILURES = (UnboundError, HaproxyError, OSError, msgspec.MsgspecError)
-_FILE_SECONDS, _CHECK_SECONDS = 0.25, 2.0
+_FILE_POLL_SECONDS = 0.25
+_HEALTH_CHECK_SECONDS = 2.0
 _TASK_CHECK_SECONDS = 6.0
 _replace = msgspec.structs.replace
 _FileIdentity = tuple[int, int]
@@ -60,10 +61,12 @@ class NamesController:
         self._changed = asyncio.Event()
         self._updating = asyncio.Lock()
         self._feed = NameFeed(lambda: self._settings, self._changed)
+        """Polls Marathon. `_feed.known` has the latest apps and leaders, and the addresses of hosts and VIPs."""
         self._unbound, self._balancer = Unbound(settings), VipBalancer(settings)
         self._forwarder = ForwarderProcess(settings.address, settings.port)
         self._registration = DomainRegistration(settings)
-        self._network = NetworkWatch(settings, settings_file.with_name("network"))
+        """Keeps the cluster's domains registered with systemd-resolved."""
+        self._network = NetworkWatch(settings, script=settings_file.with_name("network"))
         self._dns = resolv_conf.read_host(settings)
 
         self._records_by_app: dict[str, tuple[NamedApp, records.Records]] = {}
@@ -73,8 +76,9 @@ class NamesController:
         self._is_serving = False
         self._unreachable_tasks: set[Upstream] = set()
         self._mounted: tuple[bool, _FileIdentity | None] | None = None
-        """Whether the resolver was serving at the last update of the tasks' mounts, and the host's resolv.conf then."""
+        """`_is_serving` and the identity of the host's resolv.conf when the tasks' mounts were last updated."""
         self._troubles = {NamesTrouble.UPDATE: "", NamesTrouble.FILES: "", NamesTrouble.DISK: ""}
+        """The error of the last update, of the last reload of files, and of the last save. Empty after a success."""
         self._status_writer = StatusWriter()
 
     async def run(self) -> None:
@@ -106,8 +110,9 @@ class NamesController:
                 self._registration.run(),
             )
             loops += map(asyncio.create_task, (stopping.wait(), *following, *watching))
-            for loop_task in (await asyncio.wait(loops, return_when=asyncio.FIRST_COMPLETED))[0]:
-                loop_task.result()
+            finished, _ = await asyncio.wait(loops, return_when=asyncio.FIRST_COMPLETED)
+            for loop_task in finished:
+                loop_task.result()  # raises the exception of a loop that has failed
         finally:
             # Let a running update finish. A signal during a reload could end HAProxy and its connections.
             with contextlib.suppress(TimeoutError):
@@ -121,7 +126,7 @@ class NamesController:
                 Path(self._settings.run_dir, STATUS_FILE).unlink(missing_ok=True)
                 await self._feed.save()
             self._unbound.stop()
-            self._balancer.retire()
+            self._balancer.retire()  # HAProxy stops listening, and exits after its last connection
 
     async def _keep_updated(self) -> None:
         """Run `_update` each time that something has changed."""
@@ -137,10 +142,14 @@ class NamesController:
         HAProxy is updated first, so that a VIP accepts connections by the time its name resolves.
         """
         dns_records, vips = self._build_records(), list(self._build_vip_routes())
-        failure = await _run_and_get_error(self._balancer.serve(vips))
+        haproxy_error = await _run_and_get_error(self._balancer.serve(vips))
+
+        # Health probes use a special VIP, at which HAProxy itself answers.
         if self._balancer.has_vips:
             dns_records |= records.build_probe_records(probe_address(self._settings))
-        self._troubles[NamesTrouble.UPDATE] = await _run_and_get_error(self._unbound.serve(dns_records)) or failure
+        unbound_error = await _run_and_get_error(self._unbound.serve(dns_records))
+
+        self._troubles[NamesTrouble.UPDATE] = unbound_error or haproxy_error
         self._write_status()
 
     def _build_forwarding_rules(self) -> ForwardingRules:
@@ -155,17 +164,21 @@ class NamesController:
         An app's records are cached, and built again only if the app, the host addresses or the settings have changed.
         """
         feed, known, settings = self._feed, self._feed.known, self._settings
-        if (basis := (known.hosts, settings, feed.unresolved)) != self._records_basis:
+        basis = (known.hosts, settings, feed.unresolved)
+        if basis != self._records_basis:
             self._records_basis, self._records_by_app = basis, {}
+            # All records are rebuilt below, and `feed.address_of` then registers each host that is still needed.
             feed.forget_hosts()
 
+        # The feed replaces the object of an app that has changed, so the same object means the same records.
         cached = self._records_by_app
-        self._records_by_app = {
-            id: cached[id]
-            if id in cached and cached[id][0] is app
-            else (app, records.build_app_records(app, feed.address_of))
-            for id, app in known.apps.items()
-        }
+        records_by_app: dict[str, tuple[NamedApp, records.Records]] = {}
+        for app_id, app in known.apps.items():
+            if app_id in cached and cached[app_id][0] is app:
+                records_by_app[app_id] = cached[app_id]
+            else:
+                records_by_app[app_id] = (app, records.build_app_records(app, feed.address_of))
+        self._records_by_app = records_by_app
 
         vip_names = {vip.name for app in known.apps.values() for vip in app.vips}
         known.vips = assign_addresses(vip_names, known.vips, settings.vip_network)
@@ -184,13 +197,13 @@ class NamesController:
         vips = (vip for app in known.apps.values() for vip in app.vips if vip.name in known.vips)
         ordered = sorted(vips, key=lambda vip: (vip.name, vip.port))
         for (name, port), group in itertools.groupby(ordered, lambda vip: (vip.name, vip.port)):
-            shared = list(group)
-            upstreams = (_replace(task, host=address_of(task.host)) for vip in shared for task in vip.upstreams)
+            merged_vips = list(group)
+            upstreams = (_replace(task, host=address_of(task.host)) for vip in merged_vips for task in vip.upstreams)
             route = IngressRoute(
                 f"/{name}",
                 port,
-                checked=all(vip.checked for vip in shared),
-                instances=sum(vip.instances for vip in shared),
+                checked=all(vip.checked for vip in merged_vips),
+                instances=sum(vip.instances for vip in merged_vips),
                 upstreams=tuple(upstream for upstream in upstreams if upstream.host),
             )
             yield known.vips[name], route
@@ -200,9 +213,12 @@ class NamesController:
         settings = self._settings
         reachable = self._network.containers_reach_resolver
         resolv_conf.publish(settings, self._dns, serving=self._is_serving, reachable=reachable)
-        if (mounted := (self._is_serving, _get_file_identity(settings.resolv_conf))) != self._mounted:
+
+        # When the host replaces its resolv.conf, the kernel detaches the mounts over that file in all tasks.
+        mount_state = (self._is_serving, _get_file_identity(settings.resolv_conf))
+        if mount_state != self._mounted:
             namespaces.mount_resolv_conf(settings.run_dir, serving=self._is_serving)
-            self._mounted = mounted
+            self._mounted = mount_state
 
     async def _watch_files_and_programs(self) -> None:
         """Reload the settings and the host's DNS files when they change.
@@ -221,7 +237,7 @@ class NamesController:
             if (identities := list(map(_get_file_identity, files))) != previous_identities:
                 previous_identities = identities
                 await self._reload_files()
-            await asyncio.sleep(_FILE_SECONDS)
+            await asyncio.sleep(_FILE_POLL_SECONDS)
 
     async def _reload_files(self) -> None:
         """Read the host's DNS configuration and the settings again, and apply them. An error goes into the status."""
@@ -254,18 +270,19 @@ class NamesController:
             if self._troubles[NamesTrouble.UPDATE] or self._feed.unresolved:
                 self._changed.set()
             self._write_status()
-            await asyncio.sleep(_CHECK_SECONDS)
+            await asyncio.sleep(_HEALTH_CHECK_SECONDS)
 
     async def _monitor_tasks(self) -> None:
         """Periodically find the tasks that HAProxy cannot reach.
 
         A task is reported only after two checks in a row. If it has simply exited, Marathon will have noticed by then.
         """
-        before: set[Upstream] = set()
+        previously_unreachable: set[Upstream] = set()
         while True:
             await asyncio.sleep(_TASK_CHECK_SECONDS)
-            now = await self._balancer.find_unreachable_tasks()
-            self._unreachable_tasks, before = now & before, now
+            unreachable = await self._balancer.find_unreachable_tasks()
+            self._unreachable_tasks = unreachable & previously_unreachable
+            previously_unreachable = unreachable
 
     async def _save_known_names(self) -> None:
         try:

@@ -65,7 +65,7 @@ class NameFeed(MarathonFollower):
     """
 
     def __init__(self, settings: Callable[[], NamesSettings], changed: asyncio.Event) -> None:
-        super().__init__(settings, "names", _RETRY_SECONDS)
+        super().__init__(settings, what="names", retry_seconds=_RETRY_SECONDS)
         self._settings = settings
         self._changed = changed
         self._file = Path(settings().work_dir) / "names.json"
@@ -107,6 +107,7 @@ class NameFeed(MarathonFollower):
             addresses = zip(due, await asyncio.gather(*map(_look_up, due)), strict=True)
             next_lookup_at |= dict.fromkeys(due, now + _LOOKUP_SECONDS)
 
+            # The dict is replaced and never modified, because the controller compares it with the one that it saw last.
             self.known.hosts = hosts | {host: address or hosts.get(host, "") for host, address in addresses}
             if self.known.hosts != hosts:
                 self._changed.set()
@@ -138,17 +139,21 @@ class NameFeed(MarathonFollower):
             self.trouble = _NO_STATE_MESSAGE
             return
 
-        apps = {} if answer.complete or self.trouble == _NO_STATE_MESSAGE else dict(known.apps)
+        # While Marathon had no state, the old apps were kept. The first answer after that replaces all of them.
+        replaces_all_apps = answer.complete or self.trouble == _NO_STATE_MESSAGE
+        apps = {} if replaces_all_apps else dict(known.apps)
         for id, raw in answer.apps.items():
             try:
                 app = msgspec.json.decode(raw, type=NamedApp | None)
             except msgspec.ValidationError as error:
                 app = NamedApp(problems=(f"its names are not served: {error}",))
-            if app is None:
+            if app is None:  # the app has been removed
                 apps.pop(id, None)
                 continue
 
-            in_use = {upstream.task for vip in known.apps.get(id, NamedApp()).vips for upstream in vip.upstreams}
+            # Keep only the VIPs' tasks ("upstreams") that should get traffic. That depends on which tasks get it now.
+            previous_app = known.apps.get(id, NamedApp())
+            in_use = {upstream.task for vip in previous_app.vips for upstream in vip.upstreams}
             vips = tuple(_replace(vip, upstreams=tuple(select_upstreams(vip.upstreams, in_use))) for vip in app.vips)
             apps[id] = _replace(app, vips=vips)
 

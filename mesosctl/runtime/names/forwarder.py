@@ -184,8 +184,11 @@ class DnsForwarder(asyncio.DatagramProtocol):
 
     def _choose_servers(self, query: DnsQuery, client: str) -> _ServerList | None:
         """Return the servers to which a query goes, or None if the client is not allowed."""
-        servers = self._find_client_servers(client)
-        return self._authority if servers and any(map(query.is_in, self._zones)) else servers
+        client_servers = self._find_client_servers(client)
+        if client_servers is None:
+            return None
+        is_cluster_name = any(map(query.is_in, self._zones))
+        return self._authority if is_cluster_name else client_servers
 
     def _find_client_servers(self, client: str) -> _ServerList | None:
         """Return the servers that resolve external names for a client, or None if the client is not allowed."""
@@ -243,4 +246,5 @@ def _drop_privileges() -> None:
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
     _drop_privileges()
-    asyncio.run(_serve(*(socket.socket(fileno=int(descriptor)) for descriptor in sys.argv[1:])))
+    datagram_socket, listening_socket = (socket.socket(fileno=int(descriptor)) for descriptor in sys.argv[1:])
+    asyncio.run(_serve(datagram_socket, listening_socket))

@@ -17,8 +17,9 @@ _HEADER = struct.Struct("!6H")
 _TYPE_AND_CLASS = struct.Struct("!2H")
 _CLASS_INTERNET = 1
 _LONGEST_LABEL = 63
+# The bits of the header's flags. `_CODE_MASK` selects the response code.
 _RESPONSE, _AUTHORITATIVE, _TRUNCATED = 0x8000, 0x0400, 0x0200
-_RECURSION_DESIRED, _RECURSION_AVAILABLE, _CODE = 0x0100, 0x0080, 0x000F
+_RECURSION_DESIRED, _RECURSION_AVAILABLE, _CODE_MASK = 0x0100, 0x0080, 0x000F
 
 
 class ResponseCode(IntEnum):
@@ -41,7 +42,7 @@ class DnsHeader(NamedTuple):
 
     @property
     def code(self) -> int:
-        return self.flags & _CODE
+        return self.flags & _CODE_MASK
 
     @property
     def is_response(self) -> bool:

@@ -185,7 +185,10 @@ class _Lookup:
             if kind is _ReplyKind.DENIAL and not self._awaits_earlier_server():
                 return reply
         have_all_failed = len(replies) == len(self._servers)
-        return replies[0][1] if have_all_failed else None
+        if not have_all_failed:
+            return None
+        _, first_failure = replies[0]
+        return first_failure
 
     def _awaits_earlier_server(self) -> bool:
         """Return whether a denial should be held back, because a server that was asked earlier may still answer in

@@ -79,7 +79,8 @@ def _iter_task_namespaces(folder: Path) -> Iterable[int]:
     The agent marks a task's namespace by mounting `folder` in it. Namespaces that a task has created within a user
     namespace of its own are skipped.
     """
-    seen_inodes, own_user_namespace = {os.stat("/proc/self/ns/mnt").st_ino}, os.stat("/proc/self/ns/user")
+    seen_inodes = {os.stat("/proc/self/ns/mnt").st_ino}  # the service's own namespace is skipped
+    own_user_namespace = os.stat("/proc/self/ns/user")
     for process in Path("/proc").glob("[0-9]*"):
         # The process may have exited in the meantime.
         with contextlib.suppress(OSError), (process / "ns" / "mnt").open("rb") as namespace:
@@ -87,9 +88,10 @@ def _iter_task_namespaces(folder: Path) -> Iterable[int]:
                 continue
             is_marked = f" {folder} ".encode() in (process / "mountinfo").read_bytes()
             seen_inodes.add(inode)
+            # The ioctl opens the user namespace that owns this mount namespace.
             with open(fcntl.ioctl(namespace, _NS_GET_USERNS), "rb") as owner:
-                is_marked = is_marked and os.path.samestat(os.fstat(owner.fileno()), own_user_namespace)
-            if is_marked:
+                belongs_to_task = is_marked and os.path.samestat(os.fstat(owner.fileno()), own_user_namespace)
+            if belongs_to_task:
                 yield namespace.fileno()
 
 

@@ -103,7 +103,8 @@ class NetworkWatch:
 
         # UNKNOWN means that there was no container to probe from. It must not replace NOTHING, or the next container
         # would be given a resolver that it cannot reach.
-        if reach is not ContainerReach.UNKNOWN or self._containers is not ContainerReach.NOTHING:
+        keeps_last_failure = reach is ContainerReach.UNKNOWN and self._containers is ContainerReach.NOTHING
+        if not keeps_last_failure:
             self._containers = reach
 
     async def _repair(self) -> None:

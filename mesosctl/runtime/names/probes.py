@@ -24,8 +24,11 @@ from mesosctl.runtime.names.messages import ResponseCode
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import probe_address
 
-_ATTEMPTS, _SECONDS, _PAUSE_SECONDS = 3, 1.0, 0.1
+_ATTEMPTS = 3
 """A probe is tried several times, because a packet may be lost or the host may be busy."""
+_SECONDS = 1.0
+"""How long one attempt waits for an answer."""
+_PAUSE_SECONDS = 0.1
 _CONTAINERS_TO_PROBE = 2
 _DEFAULT_BRIDGE = Path("/sys/class/net/docker0")
 _NO_NETWORK_ERRNOS = (errno.ENETUNREACH, errno.EPERM)
@@ -55,9 +58,9 @@ def has_routes(settings: NamesSettings) -> bool:
     """
     if not settings.namespace:
         return True
-    whole_network = IPv4Network(settings.vip_network).supernet()
-    is_guarded = any(route.rejects and route.network == whole_network for route in routing.read_table())
-    return is_guarded and routing.find_source_address(probe_address(settings)) == settings.address
+    wider_network = IPv4Network(settings.vip_network).supernet()
+    has_reject_route = any(route.rejects and route.network == wider_network for route in routing.read_table())
+    return has_reject_route and routing.find_source_address(probe_address(settings)) == settings.address
 
 
 def resolver_answers(settings: NamesSettings) -> bool:
@@ -101,9 +104,8 @@ def probe_from_containers(settings: NamesSettings, bridge_networks: Sequence[str
         return ContainerReach.EVERYTHING
 
     results = (reach for reach in namespaces.run_in_container_networks(probe) if reach is not ContainerReach.UNKNOWN)
-    return max(
-        itertools.islice(results, _CONTAINERS_TO_PROBE), key=lambda reach: reach.value, default=ContainerReach.UNKNOWN
-    )
+    first_results = itertools.islice(results, _CONTAINERS_TO_PROBE)
+    return max(first_results, key=lambda reach: reach.value, default=ContainerReach.UNKNOWN)
 
 
 def _succeeds(attempt: Callable[[NamesSettings], bool], settings: NamesSettings) -> bool:

@@ -41,10 +41,11 @@ def build_app_records(app: NamedApp, address_of: AddressOf) -> Records:
             yield from ((f"{name}.{domain}", _format_address(address)) for name in (task.name, *app.names))
             for port in task.ports:
                 service = _format_srv(f"{task.name}.{domain}", port.number)
-                for name in (f"_{name}._{port.protocol}.{domain}" for name in app.names):
-                    yield name, service
+                for app_name in app.names:
+                    srv_name = f"_{app_name}._{port.protocol}.{domain}"
+                    yield srv_name, service
                     if port.name:
-                        yield f"_{port.name}.{name}", service
+                        yield f"_{port.name}.{srv_name}", service
 
     return _group_by_name((*iter_records(DOMAIN), *iter_records(_AGENT_DOMAIN)))
 
@@ -59,17 +60,18 @@ def build_cluster_records(settings: NamesSettings, master: Leader, marathon: Lea
     services = [("_slave._tcp.mesos", _format_srv("slave.mesos", settings.agent_port))]
 
     if master:
-        hosts.append(("leader.mesos", master[0]))
+        master_host, master_port = master
+        hosts.append(("leader.mesos", master_host))
         services += [
-            (f"_leader._{protocol}.mesos", _format_srv("leader.mesos", master[1])) for protocol in ("tcp", "udp")
+            (f"_leader._{protocol}.mesos", _format_srv("leader.mesos", master_port)) for protocol in ("tcp", "udp")
         ]
     if marathon:
-        hosts.append((DOMAIN, marathon[0]))
-        services.append((f"_framework._tcp.{DOMAIN}", _format_srv(DOMAIN, marathon[1])))
+        marathon_host, marathon_port = marathon
+        hosts.append((DOMAIN, marathon_host))
+        services.append((f"_framework._tcp.{DOMAIN}", _format_srv(DOMAIN, marathon_port)))
 
-    return _group_by_name(
-        (*((name, _format_address(address_of(host))) for name, host in hosts if address_of(host)), *services)
-    )
+    addresses = [(name, _format_address(address_of(host))) for name, host in hosts if address_of(host)]
+    return _group_by_name((*addresses, *services))
 
 
 def build_vip_records(addresses: Mapping[str, str]) -> Records:

@@ -74,12 +74,17 @@ class HostDns(NamedTuple):
         return {own_network: self.host.servers} | dict.fromkeys(self.bridge_networks, for_containers)
 
 
-def parse(text: str, own: str) -> ResolvConf:
+def parse(text: str, resolver_address: str) -> ResolvConf:
     """Parse a resolv.conf. The server `resolver_address` is left out, so that the resolver never forwards to itself."""
     servers, search, options = list[str](), list[str](), list[str]()
-    for key, *values in filter(None, (re.split("[#;]", line)[0].split() for line in text.splitlines())):
+    for line in text.splitlines():
+        without_comment = re.split("[#;]", line)[0]
+        words = without_comment.split()
+        if not words:
+            continue
+        key, *values = words
         if key == "nameserver":
-            servers += _parse_addresses(values[:1], own)
+            servers += _parse_addresses(values[:1], resolver_address)
         elif key in ("search", "domain"):
             search = values
         elif key == "options":
@@ -87,11 +92,11 @@ def parse(text: str, own: str) -> ResolvConf:
     return ResolvConf(tuple(servers), tuple(search), tuple(options))
 
 
-def _parse_addresses(texts: Iterable[str], own: str) -> Iterator[str]:
+def _parse_addresses(texts: Iterable[str], resolver_address: str) -> Iterator[str]:
     """Yield those of `texts` that are valid IP addresses, except `resolver_address`."""
     for text in texts:
         with contextlib.suppress(ValueError):
-            if text != own:
+            if text != resolver_address:
                 yield str(ipaddress.ip_address(text))
 
 
@@ -127,9 +132,9 @@ def read_host(settings: NamesSettings) -> HostDns:
     """
     host = parse(_read(settings.resolv_conf), settings.address)
     uplinks = (parse(_read(path), settings.address) for path in UPLINK_FILES)
-    inherited = next(
-        (conf for conf in map(_keep_routable_servers, (host, *uplinks)) if conf.servers), _keep_routable_servers(host)
-    )
+    # Containers inherit the first configuration that has a server which they can reach.
+    candidates = map(_keep_routable_servers, (host, *uplinks))
+    inherited = next((conf for conf in candidates if conf.servers), _keep_routable_servers(host))
 
     engine, default_bridge = _read_docker_settings(settings)
     bridges: list[routing.KernelRoute] = []
@@ -160,9 +165,8 @@ def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: 
     """
     folder, resolver = Path(settings.run_dir, published.FOLDER), settings.address
     for_host = dns.host.with_only_server(resolver) if serving else dns.host
-    for_bridge = (
-        dns.bridge.with_only_server(resolver) if serving and reachable and dns.knows_default_bridge else dns.bridge
-    )
+    bridge_can_use_resolver = serving and reachable and dns.knows_default_bridge
+    for_bridge = dns.bridge.with_only_server(resolver) if bridge_can_use_resolver else dns.bridge
     with_fallbacks = (resolver, *dns.bridge.servers) if reachable else dns.bridge.servers
 
     files = {

@@ -29,7 +29,7 @@ class KernelRoute(NamedTuple):
 def read_table() -> list[KernelRoute]:
     """Return the routes in the kernel's main table."""
     routes = []
-    for line in Path("/proc/net/route").read_text(errors="replace").splitlines()[1:]:
+    for line in Path("/proc/net/route").read_text(errors="replace").splitlines()[1:]:  # skip the header
         device, destination, _gateway, flags, _references, _use, _metric, mask, *_ = line.split()
         network = IPv4Network(f"{_parse_hex_address(destination)}/{int(mask, 16).bit_count()}", strict=False)
         routes.append(KernelRoute(device, network, int(flags, 16)))

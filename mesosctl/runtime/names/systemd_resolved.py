@@ -42,7 +42,7 @@ class DomainRegistration:
     """
 
     def __init__(self, settings: NamesSettings) -> None:
-        self._link = settings.namespace
+        self._link = settings.namespace  # mesos-names gives its link and its network namespace the same name
         self._address = settings.address
         self._refusal = ""
 
@@ -51,15 +51,15 @@ class DomainRegistration:
 
         The first failure is logged. From the second failure in a row, `findings` reports it too.
         """
-        was_refused = False
+        failed_last_time = False
         while True:
             error = await self._register() if self._is_needed() else ""
-            if error and not was_refused:
+            if error and not failed_last_time:
                 log.warning("systemd-resolved has not accepted our domains, trying again: %s", error)
 
             # A single failure may come from a restart of systemd-resolved, or from a repair of the link.
-            self._refusal = error if was_refused else ""
-            was_refused = bool(error)
+            self._refusal = error if failed_last_time else ""
+            failed_last_time = bool(error)
             await asyncio.sleep(_CHECK_SECONDS)
 
     def findings(self) -> Iterator[NamesFinding]:
@@ -78,7 +78,8 @@ class DomainRegistration:
             state_of_link = (_RUN_DIR / "netif" / str(socket.if_nametoindex(self._link))).read_text()
         except OSError:
             return True
-        return not {self._address, *_DOMAINS} <= set(state_of_link.replace("=", " ").split())
+        registered_values = set(state_of_link.replace("=", " ").split())  # the file has lines of KEY=VALUE VALUE ...
+        return not registered_values.issuperset((self._address, *_DOMAINS))
 
     async def _register(self) -> str:
         """Register the domains, and return an error message, or "" on success. Does nothing if resolved is inactive."""

@@ -70,6 +70,10 @@ def _format_records(records: Records) -> Iterator[str]:
     return (f"{name}. {TTL} {data}" for name, values in records.items() for data in values)
 
 
+def _count_added_and_removed_names(old: Records, new: Records) -> int:
+    return len(new.keys() ^ old.keys())
+
+
 class Unbound:
     """The unbound process, and the records that it was last given."""
 
@@ -87,9 +91,11 @@ class Unbound:
 
     async def serve(self, records: Records) -> None:
         """Make unbound serve exactly these records, starting it if necessary. Raises UnboundError and OSError."""
-        can_change = self._is_in_sync and len(records.keys() ^ self._records.keys()) <= _MAX_INCREMENTAL_CHANGES
+        is_small_update = (
+            self._is_in_sync and _count_added_and_removed_names(self._records, records) <= _MAX_INCREMENTAL_CHANGES
+        )
         self._is_in_sync = False
-        if can_change:
+        if is_small_update:
             await self._update_incrementally(records)
         else:
             await self._load(records)
@@ -129,8 +135,10 @@ class Unbound:
         first put into the view called "changing", an overlay that unbound consults before its main data.
         """
         old = self._records
+        # The records of an unchanged app are usually the same objects as before, so `is` skips most names cheaply.
         changed = {name: data for name, data in records.items() if data is not old.get(name)}
-        shrunk = {name: data for name, data in changed.items() if not old.get(name, data) <= data}
+        # The names that lose a record, each with all of its new records.
+        shrunk = {name: data for name, data in changed.items() if name in old and not old[name].issubset(data)}
         added = {name: data - old.get(name, frozenset()) for name, data in changed.items()}
 
         if shrunk:
@@ -138,7 +146,8 @@ class Unbound:
                 await self._send_command(f"view_local_zone changing {zone} transparent")
             await self._send_in_batches("view_local_datas changing", _format_records(shrunk))
 
-        await self._send_in_batches("local_datas_remove", [*shrunk, *old.keys() - records.keys()])
+        deleted_names = old.keys() - records.keys()
+        await self._send_in_batches("local_datas_remove", [*shrunk, *deleted_names])
         await self._send_in_batches("local_datas", _format_records(added | shrunk))
 
         if shrunk:
