@@ -52,12 +52,15 @@ async def read_driver_message(
         case messages.ReregisterFrameworkMessage(framework=info, failover=failover):
             return _make_subscription(Call.Subscribe(info), force=failover)
         case message:
+            # `CALLS` has the function that translates each of the remaining message types.
             return CALLS[kind](message)
 
 
 async def _read_call(body: bytes) -> DriverSubscription | Call:
-    """Decode a `Call` message. A SUBSCRIBE is decoded specially, because only the driver's version of it has
-    `force`.
+    """Decode a `Call` message.
+
+    The driver's SUBSCRIBE has the field `force`, which the HTTP API's `Call` lacks. So the body is first decoded as a
+    `SubscribeCall`, which has that field. Any other type of call is then decoded again, as a `Call`.
     """
     head = await read_as(messages.SubscribeCall, body)
     if head.type is not Call.Type.SUBSCRIBE or head.subscribe is None:
@@ -68,7 +71,7 @@ async def _read_call(body: bytes) -> DriverSubscription | Call:
 
 
 def _make_subscription(subscribe: Call.Subscribe, *, force: bool) -> DriverSubscription:
-    """Wrap a registration in a SUBSCRIBE call. If the framework has an id from an earlier one, the call carries it."""
+    """Wrap a registration in a SUBSCRIBE call. If the framework already has an id, the call carries that id too."""
     previous_id = subscribe.framework_info.id
     framework_id = previous_id if previous_id and previous_id.value else None
     return DriverSubscription(Call(type=Call.Type.SUBSCRIBE, framework_id=framework_id, subscribe=subscribe), force)

@@ -17,7 +17,7 @@ from mesosctl.runtime.protocol.wire import WireMessage
 def translate_event(event: Event, framework_id: FrameworkID, master: str) -> WireMessage | None:
     """Return the driver's message for an event, or None if drivers have no such message.
 
-    `master` is this master's own address, to which the driver will send its replies.
+    `master_pid` is this master's own address, to which the driver will send its replies.
     """
     if event.offers:
         # A driver sends messages for executors to the address that came with the offer, normally the agent's. Give it
@@ -57,7 +57,8 @@ def make_registered_message(framework_id: FrameworkID, master: MasterInfo, *, ag
 def _translate_status_update(status: TaskStatus, framework_id: FrameworkID, master: str) -> WireMessage:
     """Return the message for a task's status update.
 
-    A driver acknowledges an update only if it has both a uuid and an address, so the address is set with the uuid.
+    A driver acknowledges an update only if the message has both a uuid and an address. So the master's address is
+    included exactly if the status has a uuid, which means that it needs an acknowledgement.
     """
     update = messages.StatusUpdateContent(
         framework_id=framework_id,

@@ -7,7 +7,8 @@ Drivers log in with CRAM-MD5 (RFC 2195), in which the secret itself is never sen
 3. The driver answers with its principal (user name) and an HMAC of the challenge, keyed with its secret.
 
 The master then remembers the principal for the scheduler's address (`Pid`), and `receiver.py` looks it up for each
-later message.
+later message. A "session" is one such exchange, and a `Link` is the master's connection back to the driver. `Logins`
+holds the master's accounts, with their passwords and rights.
 """
 
 from __future__ import annotations
@@ -35,16 +36,15 @@ MECHANISM = "CRAM-MD5"
 LOGIN_SECONDS = 15.0
 """The time that a driver has to complete its login."""
 MAX_SESSIONS = 1000
+"""The most logins that may be in progress at once."""
 MAX_REMEMBERED = 10_000
 """The most drivers whose principal is remembered. Beyond that, the oldest login is forgotten."""
 _PREFIX = messages.INTERNAL + "Authenticat"
-"""The common beginning of the names of all authentication messages."""
+"""The common beginning of the names of all authentication messages: `Authenticate…` and `Authentication…`."""
 
 
 class _Session:
-    """A login in progress. `scheduler` is the address that is being authenticated, and `peer` the sender's IP
-    address.
-    """
+    """A login in progress. `scheduler` is the address being authenticated, and `peer` is the sender's IP address."""
 
     def __init__(self, scheduler: Pid, peer: str, link: Link, timeout: TimerHandle) -> None:
         self.scheduler = scheduler
@@ -62,6 +62,7 @@ class DriverLogins:
         self._logins = logins
         self._audit = audit
         self._sessions: dict[str, _Session] = {}
+        """The logins in progress, by session id. The driver addresses its later messages to that id."""
         self._principals: dict[Pid, tuple[str, str]] = {}
         """For each scheduler that has logged in, its principal and the IP address from which it did so."""
         self._count = 0
@@ -72,10 +73,11 @@ class DriverLogins:
         return message.name.startswith(_PREFIX)
 
     def principal(self, message: Incoming) -> str | None:
-        """Return the principal of a message's sender, or None if it has not logged in or may no longer be a framework.
+        """Return the principal of a message's sender, or None if it has not logged in or has lost the right to
+        register.
 
-        Anyone can put a driver's address into a message as the sender, so the message must also come from the same IP
-        address as the login.
+        Anyone can put a driver's address into a message as the sender. So the message must also come from the IP
+        address from which the driver has logged in.
         """
         principal, peer = self._principals.get(message.sender, (None, ""))
         return principal if principal and peer == message.peer and self.is_framework(principal) else None
@@ -140,8 +142,9 @@ class DriverLogins:
         link.send(messages.AuthenticationMechanismsMessage((MECHANISM,)))
 
     def _check_answer(self, session_id: str, session: _Session, answer: bytes) -> None:
-        """Check the driver's answer to the challenge, which is `principal digest`, and end the login with the
-        result.
+        """Check the driver's answer to the challenge, and end the login with success or failure.
+
+        The answer is the principal and the digest, separated by a space.
         """
         name, _, digest = answer.rpartition(b" ")
         principal = name.decode(errors="replace")
@@ -159,6 +162,7 @@ class DriverLogins:
             self._end_login(session_id, messages.AuthenticationFailedMessage())
             return
 
+        # Remove an earlier login first, so that the dictionary stays ordered from the oldest login to the newest.
         self._principals.pop(session.scheduler, None)
         self._principals[session.scheduler] = principal, session.peer
         if len(self._principals) > MAX_REMEMBERED:

@@ -1,12 +1,16 @@
 """Handles the messages that schedulers on libmesos' driver send to the Mesos master: registration, failover and calls.
 
 The driver is the client in Apache Mesos' C++ library. Its protocol uses two one-way connections. The driver's messages
-arrive on one, and the master opens the other, the *link*, to the driver's address (`Pid`). This module checks each
-message and passes it to the master's core as a call of the HTTP scheduler API.
+arrive on one, and the master opens the other, the *link*, to the driver's address (`Pid`). A *stream* sends the events
+of one subscription over a link. This module checks each message and passes it to the master's core as a call of the
+HTTP scheduler API. A `Refusal` is the exception for a rejected call.
 
 A driver does not notice if the link breaks while its own connection still works, nor if its master restarts without
-ZooKeeper. So the master may answer its next call with an error message. An error stops a driver, and its framework can
-then start a new one.
+ZooKeeper. So the master may answer the driver's next call with an error message. An error stops a driver, and its
+framework can then start a new driver.
+
+A framework is *recovered* if the master knows it only from the reports of agents, because it has not subscribed to this
+master yet.
 """
 
 from __future__ import annotations
@@ -78,7 +82,7 @@ class Drivers:
     ) -> None:
         """`leads` returns whether this master is the leader.
 
-        Set `is_alone` if this is the only master, which drivers do not find through ZooKeeper.
+        Set `is_alone` if this is the only master, and drivers connect to it directly instead of through ZooKeeper.
         """
         self._server = server
         self._master = server.master
@@ -186,19 +190,22 @@ class Drivers:
             self._close_with_error(link, info.name, "Framework failed over")
             return
 
+        # The driver is subscribing again while its old link is still open. Rescind the old offers, and mute the old
+        # stream.
         if existing and (current_stream := self._find_open_stream(sender)):
             current_stream.replace(existing.offers)
         stream = DriverStream(stream_id, link, self._master.state.options.info, again=is_same_scheduler and not force)
         self._server.schedulers[stream_id] = self._streams[sender] = stream
         self._master.subscribe(stream_id, call, str(sender))
 
+        # The master's core closes the link if it refuses the subscription.
         self._audit.record(principal, message.peer, "SUBSCRIBE", info.name, "done" if link.is_open else "refused")
         if principal:
             self._end_when_revoked(link, info.name, principal)
 
     def _end_when_revoked(self, link: Link, framework: str, principal: str) -> None:
-        """Check every `WATCH_SECONDS` that the principal may still run frameworks, and stop the driver once it may
-        not.
+        """Stop the driver once its principal loses the right to run frameworks. This is checked every
+        `WATCH_SECONDS`.
         """
         if link.is_open and self._logins.is_framework(principal):
             asyncio.get_running_loop().call_later(WATCH_SECONDS, self._end_when_revoked, link, framework, principal)
@@ -233,12 +240,11 @@ class Drivers:
                 self._report_error(message, framework.info, refusal.text)
 
     async def _handle_lost_framework(self, message: Incoming, framework_id: FrameworkID | None) -> bool:
-        """Handle a call for a framework that may have been removed, or lost in a restart that its driver did not
-        notice.
+        """Handle a call for a framework that may have been removed, or lost when the master restarted.
 
-        A driver notices a restart of the master only through ZooKeeper. If agents have reported its framework to this
-        master, the framework is subscribed again. If the framework is gone, the driver gets an error. Return True in
-        that case, so that the call is dropped.
+        A driver notices a restart of the master only through ZooKeeper, so it may keep sending calls. If agents have
+        reported the framework to this master, subscribe it again and return False. If the framework is gone, send the
+        driver an error and return True, so that the call is dropped. Return False in all other cases.
         """
         state = self._master.state
         id_text = framework_id.value if framework_id else ""
@@ -256,7 +262,8 @@ class Drivers:
             return True
 
         is_unknown = framework is None and removed is None
-        # While agents are still expected back, one of them may yet report the framework.
+        # `state.recovered` has the agents that have not reconnected since the restart. One of them may yet report the
+        # framework.
         if is_unknown and self._is_alone and not state.recovered:
             self._report_error(message, FrameworkInfo(user="", name=id_text), "Framework disconnected")
             return True
@@ -267,9 +274,11 @@ class Drivers:
     ) -> Framework | None:
         """Return the framework with this id, after checking that the message comes from its scheduler.
 
-        Raises Refusal if it does not, or if the framework is unknown. If the scheduler has been disconnected without
-        knowing it, send it an error and return None. Set `is_last` for a TEARDOWN, which needs no open link because the
-        driver may have closed its connections since sending it.
+        Raises Refusal if the sender is somebody else, or if the framework is unknown. If the scheduler has been
+        disconnected without knowing it, send it an error and return None.
+
+        Set `is_last` for a TEARDOWN, the driver's last message. That call needs no open link, because the driver may
+        have closed its connections since sending it.
         """
         framework = self._master.state.frameworks.get(framework_id.value if framework_id else "")
         if framework is None:
@@ -303,9 +312,7 @@ class Drivers:
         return True
 
     def _report_error(self, message: Incoming, info: FrameworkInfo, error: str) -> None:
-        """Open a new connection to a message's sender in the background, and send it an error, which stops the
-        driver.
-        """
+        """Connect to a message's sender in the background, and send it an error, which stops the driver."""
         if len(self._error_reports) >= _MAX_ERROR_REPORTS:
             log.warning("Refusing framework '%s' at %s: %s", info.name, message.sender, error)
             return

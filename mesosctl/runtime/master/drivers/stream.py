@@ -36,15 +36,18 @@ class DriverStream:
         self.link.send(make_registered_message(self.framework_id, self._master, again=again))
 
     def replace(self, offer_ids: Iterable[str]) -> None:
-        """Rescind these offers and ignore all later events, because the driver has subscribed again over another
-        link.
+        """Rescind these offers and ignore all later events, because a new stream for the same driver replaces this
+        one.
         """
         for offer_id in offer_ids:
             self.link.send(RescindResourceOfferMessage(offer_id=OfferID(offer_id)))
         self._is_replaced = True
 
     def tell(self, event: Event) -> None:
-        """Send an event to the driver, unless drivers have no message for it."""
+        """Send an event to the driver, unless drivers have no message for it.
+
+        `link.own` is the master's address, to which the driver sends its replies.
+        """
         if self._is_replaced:
             return
         if event.subscribed:

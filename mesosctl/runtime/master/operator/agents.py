@@ -1,8 +1,8 @@
 """Answers the calls of the Mesos master's operator API that drain, deactivate or reactivate an agent, or mark it gone.
 
 `api.py` looks up the function for a call in `FUNCTIONS`, after checking that the call has its arguments. Each function
-checks the caller's permission and commits the change that `master/draining.py` prepares. Awaiting its result gives the
-HTTP status once the change is durable.
+checks the caller's permission, and commits the change that `master/draining.py` prepares. It returns an awaitable,
+which gives the HTTP status once the change is durable.
 """
 
 from __future__ import annotations
@@ -16,10 +16,11 @@ from mesosctl.runtime.protocol.master import Call
 
 
 def drain(context: MasterContext, call: Call) -> Awaitable[int]:
-    """Stop offering an agent and kill its tasks, with their grace period cut to the call's maximum."""
+    """Stop offering an agent's resources and kill its tasks, with their grace period cut to the call's maximum."""
     arguments = call.drain_agent
     assert arguments
     context.permit.require("drain_agents")
+
     max_grace = arguments.max_grace_period
     grace = DurationInfo((max_grace.seconds or 0) * 10**9 + (max_grace.nanos or 0)) if max_grace else None
     draining = context.master.draining
@@ -27,7 +28,7 @@ def drain(context: MasterContext, call: Call) -> Awaitable[int]:
 
 
 def deactivate(context: MasterContext, call: Call) -> Awaitable[int]:
-    """Stop offering an agent, but leave its tasks running."""
+    """Stop offering an agent's resources, but leave its tasks running."""
     arguments = call.deactivate_agent
     assert arguments
     context.permit.require("deactivate_agents")
@@ -35,7 +36,7 @@ def deactivate(context: MasterContext, call: Call) -> Awaitable[int]:
 
 
 def reactivate(context: MasterContext, call: Call) -> Awaitable[int]:
-    """Offer a deactivated or drained agent again."""
+    """Offer the resources of a deactivated or drained agent again."""
     arguments = call.reactivate_agent
     assert arguments
     context.permit.require("reactivate_agents")

@@ -43,6 +43,7 @@ class MasterOperatorApi:
     def __init__(self, context: MasterContext) -> None:
         self._context = context
         self._shared = SharedResponses()
+        """Lets clients that ask for the same large response share the work of building it."""
 
     def routes(self) -> list[web.RouteDef]:
         return [web.post("/api/v1", self.handle)]
@@ -60,7 +61,8 @@ class MasterOperatorApi:
 
         response_type = response_media(request.headers.get(hdrs.ACCEPT))
         context = self._context.with_permit(permit_of(request))
-        # `read_body` runs the check in a thread if the body is large.
+        # The body is already decoded. `read_body` is used only because it runs the check in a thread if the body is
+        # large.
         await read_body(request, lambda _: check_limits(call, context.master.state.options.limits))
 
         if call.type is Call.Type.SUBSCRIBE:

@@ -36,7 +36,7 @@ class MasterContext:
     permit: Permit = ANYTHING
     """What the caller may do."""
     changes: asyncio.Lock = field(default_factory=asyncio.Lock)
-    """Held during `commit`, and shared by the contexts of all requests."""
+    """The lock that `commit` holds while it makes a change. The contexts of all requests share it."""
 
     @property
     def visible(self) -> State:
@@ -70,7 +70,7 @@ class MasterContext:
 Answer = Response | int
 """A response message, or the HTTP status (200 or 202) of an empty response."""
 Function = Callable[[MasterContext, Call], Answer | Awaitable[Answer]]
-"""A function that answers a call, or raises Refusal.
+"""A function that answers a call, or raises Refusal, which becomes an HTTP error.
 
-If the call's type has a field for its arguments, `api.py` has checked that it is set.
+If the call's type has a field for its arguments, `api.py` has checked that this field is set.
 """

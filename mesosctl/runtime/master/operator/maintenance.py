@@ -1,8 +1,9 @@
 """Answers the calls of the Mesos master's operator API that read or change the maintenance schedule.
 
-`api.py` looks up the function for a call in `FUNCTIONS`. The helpers that take plain arguments instead of a call also
-serve the older endpoints (`older.py`). All of them check the caller's permission, and leave the work to
-`master/maintenance.py`. Awaiting the result of a change gives the HTTP status once the change is durable.
+`api.py` looks up the function for a call in `FUNCTIONS`, after checking that the call has its arguments. The helpers
+that take plain arguments instead of a call also serve the older endpoints (`older.py`). The helpers check the caller's
+permission, and leave the work to `master/maintenance.py`. A function that makes a change returns an awaitable, which
+gives the HTTP status once the change is durable.
 """
 
 from __future__ import annotations

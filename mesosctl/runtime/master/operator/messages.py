@@ -1,8 +1,10 @@
 """Converts the Mesos master's records of tasks, executors, agents and frameworks into messages of the operator API.
 
-`reads.py` uses them for responses, and `subscribers.py` for events. Reservations have two formats: an old, *simple* one
-with a single `role`, and the *refined* one with a list of reservations. Frameworks may use either, but operators never
-get the simple format alone.
+`reads.py` uses these messages for responses, and `subscribers.py` for events.
+
+The reservations of resources have two formats: an old, *simple* one with a single `role`, and the *refined* one with a
+list of reservations. Frameworks may use either, but operators never get the simple format alone. `to_messages()` writes
+the refined format, and `to_messages(Form.ENDPOINT)` writes both.
 """
 
 from __future__ import annotations
@@ -93,7 +95,7 @@ def build_framework_message(framework: Framework, state: State) -> Response.GetF
 def _build_operator_offer(framework: Framework, offered: tuple[MasterOffer, RegisteredAgent]) -> offers.Offer:
     """Return the message for an offer as operators see it.
 
-    Unlike frameworks, they always get the role to which it is allocated, and refined reservations.
+    Unlike frameworks, operators always get refined reservations, and the role to which the offer is allocated.
     """
     offer, agent = offered
     return msgspec.structs.replace(

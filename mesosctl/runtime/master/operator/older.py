@@ -2,7 +2,9 @@
 
 Some take a JSON body, and some a URL-encoded form whose values are JSON. Each handler parses its request, and then uses
 the same function as the corresponding call of `POST /api/v1`. Handlers that make a change return the HTTP status of an
-empty response. The routes of `/set-aside` are listed here too.
+empty response, or raise Refusal for an HTTP error.
+
+The routes of `/set-aside` are listed here too. They show and delete stored records that the master cannot read.
 """
 
 from __future__ import annotations
@@ -101,8 +103,8 @@ async def _update_weights(context: MasterContext, request: web.Request) -> int:
 async def _read_json(request: web.Request, convert: Callable[[object], T], unreadable: str, invalid: str) -> T:
     """Parse a request's JSON body, and return the result of `convert` for it.
 
-    Raises Refusal (400) with the message `unreadable` if the body is not JSON, or with `invalid` if `convert` fails. In
-    both messages, `{}` stands for the body.
+    Raises Refusal (400) if the body is not JSON, or if `convert` fails. The error formats are the messages for these
+    two cases, in which `{}` stands for the body.
     """
 
     def read(body: bytes) -> T:
@@ -184,9 +186,7 @@ def _require_field(form: Form, name: str) -> str:
 
 
 def _parse_resources_field(form: Form, name: str) -> tuple[Resource, ...]:
-    """Return the resources in a form field that holds a JSON array. Raises Refusal (400) if it is missing or
-    invalid.
-    """
+    """Return the resources from the JSON array in a form field. Raises Refusal (400) if it is missing or invalid."""
     try:
         return decode_message_array(Resource, parse(_require_field(form, name).encode()))
     except DecodeError as error:

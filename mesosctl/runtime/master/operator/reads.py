@@ -1,7 +1,7 @@
 """Answers the calls of the Mesos master's operator API that read its state, such as GET_STATE, and also TEARDOWN.
 
-`api.py` looks up the function for a call in `FUNCTIONS`. Responses are built from `context.filter_state`, the part of
-the state that the caller may see. Long lists are made with `make_lazy_list`, which builds their entries only when the
+`api.py` looks up the function for a call in `FUNCTIONS`. Responses are built from `context.visible`, the part of the
+state that the caller may see. Long lists are made with `make_lazy_list`, which builds their entries only when the
 response is encoded.
 """
 
@@ -70,16 +70,16 @@ def get_master(context: MasterContext, call: Call) -> Response:
 
 
 def get_operations(context: MasterContext, call: Call) -> Response:
-    """Answer GET_OPERATIONS with the operations whose status has not been acknowledged.
+    """Answer GET_OPERATIONS with the offer operations whose status the framework has not acknowledged.
 
-    The master knows no others, because every operation finishes at once.
+    No other operations are pending, because this master finishes every operation at once.
     """
     operations = CommonResponse.GetOperations(context.master.operations.list_unacknowledged())
     return Response(type=_Type.GET_OPERATIONS, get_operations=operations)
 
 
 def teardown(context: MasterContext, call: Call) -> int:
-    # `api.py` has checked this.
+    # `api.py` has checked that the call has its arguments.
     assert call.teardown is not None
     return end_framework(context, call.teardown.framework_id.value)
 
@@ -104,6 +104,9 @@ def describe_state(context: MasterContext) -> Response.GetState:
 
 
 def describe_agents(state: State) -> Response.GetAgents:
+    """Return the registered agents, and the "recovered" ones, which are in the registry but have not reconnected
+    yet.
+    """
     return Response.GetAgents(
         agents=make_lazy_list(build_agent_message, state.agents.values()),
         recovered_agents=tuple(agent.info for agent in state.recovered.values()),

@@ -19,8 +19,9 @@ def list_unreadable_records(context: MasterContext) -> object:
 
 
 async def delete_record(context: MasterContext, request: web.Request) -> int:
-    """Delete the unreadable record that the query names, and return the HTTP status. Raises Refusal (404) if
-    unknown.
+    """Delete the unreadable record that the query names, and return the HTTP status.
+
+    Raises Refusal (404) if no such record is set aside.
     """
     key = request.query.get("record", "")
 

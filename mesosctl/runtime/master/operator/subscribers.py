@@ -78,8 +78,8 @@ class Subscribers:
     ) -> web.StreamResponse:
         """Subscribe a client, and send it events until it disconnects.
 
-        The first event contains the current state, which `whole` returns. That event may be large, so it is written in
-        pieces, and the changes that happen in the meantime follow it.
+        The first event contains the current state, which `read_state` returns. That event may be large, so it is
+        written in pieces. Changes that happen in the meantime are sent after it.
         """
         subscriber = Subscriber(RecordStream(), media, permit)
 
@@ -96,6 +96,7 @@ class Subscribers:
             return Event(type=_Type.SUBSCRIBED, subscribed=subscribed)
 
         await prepare_codec(Event, media)
+        # `run_in_turn` waits until no other large response is being worked on. `message_parts` encodes in pieces.
         encode_first_event = partial(message_parts, await run_in_turn(begin), media)
         try:
             return await subscriber.stream.run(request, {hdrs.CONTENT_TYPE: media.value}, encode_first_event)
