@@ -62,10 +62,10 @@ async def _read_call(body: bytes) -> DriverSubscription | Call:
     The driver's SUBSCRIBE has the field `force`, which the HTTP API's `Call` lacks. So the body is first decoded as a
     `SubscribeCall`, which has that field. Any other type of call is then decoded again, as a `Call`.
     """
-    head = await read_as(messages.SubscribeCall, body)
-    if head.type is not Call.Type.SUBSCRIBE or head.subscribe is None:
+    driver_call = await read_as(messages.SubscribeCall, body)
+    if driver_call.type is not Call.Type.SUBSCRIBE or driver_call.subscribe is None:
         return await read_as(Call, body)
-    arguments = head.subscribe
+    arguments = driver_call.subscribe
     subscribe = Call.Subscribe(arguments.framework_info, arguments.suppressed_roles, arguments.offer_constraints)
     return _make_subscription(subscribe, force=bool(arguments.force))
 

@@ -14,7 +14,7 @@ from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.runtime.protocol.wire import WireMessage
 
 
-def translate_event(event: Event, framework_id: FrameworkID, master: str) -> WireMessage | None:
+def translate_event(event: Event, framework_id: FrameworkID, master_pid: str) -> WireMessage | None:
     """Return the driver's message for an event, or None if drivers have no such message.
 
     `master_pid` is this master's own address, to which the driver will send its replies.
@@ -22,14 +22,14 @@ def translate_event(event: Event, framework_id: FrameworkID, master: str) -> Wir
     if event.offers:
         # A driver sends messages for executors to the address that came with the offer, normally the agent's. Give it
         # the master's address instead, as the master forwards these messages.
-        pids = (master,) * len(event.offers.offers)
+        pids = (master_pid,) * len(event.offers.offers)
         return messages.ResourceOffersMessage(offers=event.offers.offers, pids=pids)
 
     if event.rescind:
         return messages.RescindResourceOfferMessage(offer_id=event.rescind.offer_id)
 
     if event.update:
-        return _translate_status_update(event.update.status, framework_id, master)
+        return _translate_status_update(event.update.status, framework_id, master_pid)
 
     if event.message:
         return messages.ExecutorToFrameworkMessage(
@@ -54,7 +54,7 @@ def make_registered_message(framework_id: FrameworkID, master: MasterInfo, *, ag
     return messages.FrameworkRegisteredMessage(framework_id=framework_id, master_info=master)
 
 
-def _translate_status_update(status: TaskStatus, framework_id: FrameworkID, master: str) -> WireMessage:
+def _translate_status_update(status: TaskStatus, framework_id: FrameworkID, master_pid: str) -> WireMessage:
     """Return the message for a task's status update.
 
     A driver acknowledges an update only if the message has both a uuid and an address. So the master's address is
@@ -68,7 +68,7 @@ def _translate_status_update(status: TaskStatus, framework_id: FrameworkID, mast
         agent_id=status.agent_id,
         uuid=status.uuid or b"",
     )
-    return messages.StatusUpdateMessage(update=update, pid=master if status.uuid else None)
+    return messages.StatusUpdateMessage(update=update, pid=master_pid if status.uuid else None)
 
 
 def _translate_failure(failure: Event.Failure, framework_id: FrameworkID) -> WireMessage | None:

@@ -79,13 +79,13 @@ class DriverLogins:
         Anyone can put a driver's address into a message as the sender. So the message must also come from the IP
         address from which the driver has logged in.
         """
-        principal, peer = self._principals.get(message.sender, (None, ""))
-        return principal if principal and peer == message.peer and self.is_framework(principal) else None
+        principal, login_peer = self._principals.get(message.sender, (None, ""))
+        return principal if principal and login_peer == message.peer and self.is_framework(principal) else None
 
     def is_framework(self, principal: str) -> bool:
         """Check whether a principal currently has the right to register a framework."""
-        login = self._logins.get(principal)
-        return login is not None and may_use(login, SCHEDULER_ROUTE)
+        account = self._logins.get(principal)
+        return account is not None and may_use(account, SCHEDULER_ROUTE)
 
     async def receive(self, message: Incoming) -> None:
         """Handle the next message of a login, and send the answer. Raises DecodeError if it is malformed."""
@@ -153,12 +153,15 @@ class DriverLogins:
             hmac.new(secret.encode(), session.challenge, "md5").hexdigest().encode() for secret in passwords
         ]
 
-        if not session.challenge or not any(
+        is_correct = session.challenge and any(
             hmac.compare_digest(expected, digest.lower()) for expected in valid_digests
-        ):
+        )
+        if not is_correct:
             log.warning("Refusing the framework at %s: wrong secret for '%s'", session.scheduler, principal[:200])
-            login = principal if self._logins.get(principal) else None
-            self._audit.record(login, session.peer, "AUTHENTICATE", str(session.scheduler), "refused", proven=False)
+            known_principal = principal if self._logins.get(principal) else None
+            self._audit.record(
+                known_principal, session.peer, "AUTHENTICATE", str(session.scheduler), "refused", proven=False
+            )
             self._end_login(session_id, messages.AuthenticationFailedMessage())
             return
 

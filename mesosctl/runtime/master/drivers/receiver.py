@@ -109,7 +109,7 @@ class Drivers:
             log.warning("Ignoring %s from %s: this master is not the leader", message.name, message.sender)
             return
 
-        self._server.guard()
+        self._server.guard()  # Exits the process if this master has lost the leadership.
         for kind in _SENT:
             await prepare_codec(kind, MediaType.PROTOBUF)
 
@@ -194,8 +194,10 @@ class Drivers:
         # stream.
         if existing and (current_stream := self._find_open_stream(sender)):
             current_stream.replace(existing.offers)
-        stream = DriverStream(stream_id, link, self._master.state.options.info, again=is_same_scheduler and not force)
-        self._server.schedulers[stream_id] = self._streams[sender] = stream
+        is_reregistration = is_same_scheduler and not force
+        stream = DriverStream(stream_id, link, self._master.state.options.info, again=is_reregistration)
+        self._server.schedulers[stream_id] = stream
+        self._streams[sender] = stream
         self._master.subscribe(stream_id, call, str(sender))
 
         # The master's core closes the link if it refuses the subscription.
@@ -288,7 +290,9 @@ class Drivers:
         if self._requires_login and (principal is None or principal != framework.info.principal):
             self._audit.record(principal, message.peer, message.name, framework.id, "refused")
             raise Refusal(401, "The sender has not logged in")
-        if framework.pid != str(message.sender) and not (is_last and framework.recovered):
+        # The master does not know the address of a recovered framework's scheduler, so it cannot compare that.
+        tears_down_recovered_framework = is_last and framework.recovered
+        if framework.pid != str(message.sender) and not tears_down_recovered_framework:
             raise Refusal(400, f"The sender is not the scheduler of framework {framework.id}")
 
         stream = self._find_open_stream(message.sender)
@@ -317,13 +321,13 @@ class Drivers:
             log.warning("Refusing framework '%s' at %s: %s", info.name, message.sender, error)
             return
 
-        async def tell() -> None:
+        async def connect_and_send_error() -> None:
             try:
                 self._close_with_error(await self._dialer.connect(message, PROCESS, info.hostname), info.name, error)
             except OSError as unreachable:
                 log.warning("Refusing framework '%s': %s. Moreover, this master %s", info.name, error, unreachable)
 
-        task = start_one_off(tell())
+        task = start_one_off(connect_and_send_error())
         self._error_reports.add(task)
         task.add_done_callback(self._error_reports.discard)
 

@@ -22,7 +22,10 @@ def drain(context: MasterContext, call: Call) -> Awaitable[int]:
     context.permit.require("drain_agents")
 
     max_grace = arguments.max_grace_period
-    grace = DurationInfo((max_grace.seconds or 0) * 10**9 + (max_grace.nanos or 0)) if max_grace else None
+    grace = None
+    if max_grace:
+        grace = DurationInfo(nanoseconds=(max_grace.seconds or 0) * 10**9 + (max_grace.nanos or 0))
+
     draining = context.master.draining
     return context.commit(lambda: draining.drain(arguments.agent_id.value, grace, mark_gone=arguments.mark_gone))
 

@@ -55,7 +55,7 @@ class MasterOperatorApi:
         """
         media = request_media(request.headers.get(hdrs.CONTENT_TYPE))
         call = await read_message(request, Call, media)
-        admit_call(request, call, call.type)
+        admit_call(request, call, call.type)  # Records the call for the audit log, and checks the caller's rights.
         if problem := find_call_problem(call, call.type):
             raise Refusal(400, f"Failed to validate master::Call: {problem}")
 

@@ -26,11 +26,8 @@ def get_schedule(context: MasterContext, call: Call) -> Response:
 
 def visible_schedule(context: MasterContext) -> Schedule:
     """Return the maintenance schedule, or an empty one if the caller may not see it."""
-    return (
-        context.master.maintenance.build_schedule()
-        if context.permit.allows("get_maintenance_schedules")
-        else Schedule()
-    )
+    allowed = context.permit.allows("get_maintenance_schedules")
+    return context.master.maintenance.build_schedule() if allowed else Schedule()
 
 
 def get_status(context: MasterContext, call: Call) -> Response:
@@ -46,7 +43,6 @@ def visible_status(context: MasterContext) -> ClusterStatus:
 
 def update_schedule(context: MasterContext, call: Call) -> Awaitable[int]:
     arguments = call.update_maintenance_schedule
-    # `api.py` has checked this.
     assert arguments
     return replace_schedule(context, arguments.schedule)
 

@@ -36,7 +36,7 @@ def build_task_message(task: MasterTask) -> wire.Task:
         state=task.state,
         resources=task.resources.to_messages() if _is_simple(task.info.resources) else task.info.resources,
         statuses=task.statuses,
-        told=task.told,
+        told=task.told,  # The status that was last sent to the framework.
     )
 
 
@@ -52,7 +52,7 @@ def build_agent_message(agent: RegisteredAgent) -> Response.GetAgents.Agent:
     return Response.GetAgents.Agent(
         agent_info=agent.info,
         active=agent.active,
-        deactivated=agent.restriction is not None,
+        deactivated=agent.restriction is not None,  # An operator has deactivated or drained the agent.
         version=agent.version,
         pid=agent.pid,
         registered_time=to_time_info(agent.registered),
@@ -92,12 +92,12 @@ def build_framework_message(framework: Framework, state: State) -> Response.GetF
     )
 
 
-def _build_operator_offer(framework: Framework, offered: tuple[MasterOffer, RegisteredAgent]) -> offers.Offer:
+def _build_operator_offer(framework: Framework, offer_and_agent: tuple[MasterOffer, RegisteredAgent]) -> offers.Offer:
     """Return the message for an offer as operators see it.
 
     Unlike frameworks, operators always get refined reservations, and the role to which the offer is allocated.
     """
-    offer, agent = offered
+    offer, agent = offer_and_agent
     return msgspec.structs.replace(
         build_offer_message(offer, framework, agent),
         resources=offer.resources.to_messages(),

@@ -80,9 +80,8 @@ def build_routes(context: MasterContext) -> list[web.RouteDef]:
 
 async def _set_quota(context: MasterContext, request: web.Request) -> int:
     error_formats = "Failed to parse set quota request JSON '{}'", "Failed to validate set quota request JSON '{}'"
-    return await quota.set_role_quota(
-        context, await _read_json(request, partial(from_value, QuotaRequest), *error_formats)
-    )
+    quota_request = await _read_json(request, partial(from_value, QuotaRequest), *error_formats)
+    return await quota.set_role_quota(context, quota_request)
 
 
 async def _remove_quota(context: MasterContext, request: web.Request) -> int:
@@ -95,12 +94,13 @@ async def _update_weights(context: MasterContext, request: web.Request) -> int:
         "Failed to parse update weights request JSON ('{}')",
         "Failed to convert weights JSON array to protobuf ('{}')",
     )
-    return await quota.set_role_weights(
-        context, await _read_json(request, partial(decode_message_array, WeightInfo), *error_formats)
-    )
+    weights = await _read_json(request, partial(decode_message_array, WeightInfo), *error_formats)
+    return await quota.set_role_weights(context, weights)
 
 
-async def _read_json(request: web.Request, convert: Callable[[object], T], unreadable: str, invalid: str) -> T:
+async def _read_json(
+    request: web.Request, convert: Callable[[object], T], parse_error_format: str, convert_error_format: str
+) -> T:
     """Parse a request's JSON body, and return the result of `convert` for it.
 
     Raises Refusal (400) if the body is not JSON, or if `convert` fails. The error formats are the messages for these
@@ -108,10 +108,10 @@ async def _read_json(request: web.Request, convert: Callable[[object], T], unrea
     """
 
     def read(body: bytes) -> T:
-        error_format = unreadable
+        error_format = parse_error_format
         try:
             value = parse(body)
-            error_format = invalid
+            error_format = convert_error_format
             return convert(value)
         except DecodeError as error:
             raise Refusal(400, f"{error_format.format(body.decode('utf-8', 'replace'))}: {error}") from None
@@ -154,7 +154,8 @@ async def _perform_form_operation(
         check_limits(operation, context.master.state.options.limits)
         return agent_id, operation
 
-    return perform_operation(context, *_add_to_audit(request, await read_body(request, read)))
+    agent_id, operation = _add_to_audit(request, await read_body(request, read))
+    return perform_operation(context, agent_id, operation)
 
 
 def _make_reserve(form: Form) -> Offer.Operation:
@@ -193,8 +194,8 @@ def _parse_resources_field(form: Form, name: str) -> tuple[Resource, ...]:
         raise Refusal(400, f"Error in parsing '{name}' query parameter in the request body: {error}") from None
 
 
-def decode_message_array(message: type[M], value: object) -> tuple[M, ...]:
+def decode_message_array(message_type: type[M], value: object) -> tuple[M, ...]:
     """Decode the messages in a JSON array. Raises DecodeError."""
     if not isinstance(value, list):
         raise DecodeError("Unexpected JSON type parsed")
-    return tuple(from_value(message, element) for element in value)
+    return tuple(from_value(message_type, element) for element in value)

@@ -38,7 +38,6 @@ def update_quota(context: MasterContext, call: Call) -> Awaitable[int]:
 
 
 def set_quota(context: MasterContext, call: Call) -> Awaitable[int]:
-    # `api.py` has checked this.
     assert call.set_quota
     return set_role_quota(context, call.set_quota.quota_request)
 
@@ -49,7 +48,6 @@ def set_role_quota(context: MasterContext, request: QuotaRequest) -> Awaitable[i
 
 
 def remove_quota(context: MasterContext, call: Call) -> Awaitable[int]:
-    # `api.py` has checked this.
     assert call.remove_quota
     return remove_role_quota(context, call.remove_quota.role)
 

@@ -28,7 +28,10 @@ async def delete_record(context: MasterContext, request: web.Request) -> int:
     def decide() -> RegistryChange:
         if key not in context.master.state.registrar.unreadable:
             raise Refusal(404, f"No record '{key}' is set aside; pass ?record= with an id from GET /set-aside")
+
+        # A record without a value is deleted. Its type does not matter, and nothing changes in the master's memory.
         kind, _, name = key.partition("/")
-        return RegistryChange((Record(RecordKind(kind, object), name, None),), lambda: None)
+        deletion = Record(RecordKind(kind, type=object), name, value=None)
+        return RegistryChange(records=(deletion,), take_effect=lambda: None)
 
     return await context.commit(decide)

@@ -74,7 +74,7 @@ class Subscribers:
             _broadcast(recipients, make_change_event(change))
 
     async def serve(
-        self, request: web.Request, media: MediaType, whole: Callable[[], Response.GetState], permit: Permit
+        self, request: web.Request, media: MediaType, read_state: Callable[[], Response.GetState], permit: Permit
     ) -> web.StreamResponse:
         """Subscribe a client, and send it events until it disconnects.
 
@@ -86,11 +86,13 @@ class Subscribers:
         # Reading the state and adding the subscriber happen in one step, so that no change is missed.
         def begin() -> Event:
             subscribed = Event.Subscribed(
-                get_state=redact_for_caller(permit, whole()), heartbeat_interval_seconds=self._heartbeat_interval
+                get_state=redact_for_caller(permit, read_state()), heartbeat_interval_seconds=self._heartbeat_interval
             )
             self._send_heartbeat(subscriber)
             self._all.append(subscriber)
-            for oldest in self._all[: -self._maximum]:
+
+            surplus = self._all[: -self._maximum]  # All but the newest `maximum` subscribers.
+            for oldest in surplus:
                 oldest.stream.close()
                 self._all.remove(oldest)
             return Event(type=_Type.SUBSCRIBED, subscribed=subscribed)
