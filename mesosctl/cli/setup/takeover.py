@@ -65,7 +65,7 @@ def take_over(
 
     # Store the SSH host keys that this machine already trusts. The operator must confirm those of the other hosts.
     written_cluster = load_inventory(path, require_secrets=False)
-    if untrusted := store_keys(written_cluster, unread={other.name for other in unread_hosts}):
+    if untrusted := store_keys(written_cluster, unsurveyed={other.name for other in unread_hosts}):
         echo(f"\nThe host keys of {host_list(untrusted, 60)} are not known.\nfirst: mesosctl hosts trust {output}")
     echo(f"\nnext: mesosctl plan {output} --accept zookeeper-foreign --accept mesos-foreign")
     return ExitCode.OK

@@ -145,7 +145,7 @@ def _list_issued_certificates(
 
     for holder, certified in cluster_vault.hosts.items():
         certificate_fingerprint = fingerprint(certified.identity.certificate)
-        host = holder.rpartition("@")[2]  # a holder is HOST or agent@HOST
+        host = holder.rpartition("@")[2]  # a holder is HOST, agent@HOST or ingress@HOST
         is_first_for_member = host in member_names and holder not in holders_with_current_ca
         if certificate_fingerprint not in kept and (host in facts or is_first_for_member):
             yield Issued(holder, certificate_fingerprint, ca_fingerprints[0])
